@@ -509,7 +509,7 @@ static bool make_loops(struct server *s, char *err)
     struct mqtt_host *mqtt = s->options->mqtt.l.port != 0 ? mqtt_server_host(s->mqtt) : NULL;
     if (mqtt != NULL)
         monitor_mqtt(s->monitor, mqtt);
-    else if (s->mqtt != NULL)
+    if (s->mqtt != NULL)
         s->delivery.ops[DELIVERY_MQTT] = mqtt_host_relay_ops(mqtt_server_host(s->mqtt));
     s->websocket = websocket_server_new(&s->host, mqtt);
     return true;

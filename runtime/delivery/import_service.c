@@ -2,7 +2,6 @@
 #include "delivery/import_private.h"
 #include "delivery/stamp.h"
 #include "delivery/import_stored.h"
-#include "delivery/api_guard.h"
 #include "account/permissions.h"
 #include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_forward.h"
@@ -75,6 +74,20 @@ uint32_t import_enter(struct delivery *d, struct origin *from, struct account *t
     return n;
 }
 
+/* Returns whether the requestor's sessions get a stored copy of the response, and provides one if need be.
+ * While the responder's stream has no leader, it has no marker but keeps its forwarding queue. */
+static bool response_has_copy(struct delivery *d, const struct origin *from, const struct crossing *way,
+                              const struct message *m)
+{
+    if (!mqtt_copy_exists(from, m))
+        return false;
+    struct account *responder = way->from != NULL ? way->from->account : NULL;
+    if (responder != NULL && import_sealed_token(way->before).len > 0 &&
+        (mqtt_is_followed(d, responder, way->to) || !mqtt_store_has_leader(d, responder)))
+        return true;
+    return mqtt_relay_live(d, way->to, m, SLICE_EMPTY, false);
+}
+
 static uint32_t cross_mapped(struct delivery *d, struct origin *from, const struct crossing *way,
                              slice unmapped, struct message *m)
 {
@@ -87,7 +100,7 @@ static uint32_t cross_mapped(struct delivery *d, struct origin *from, const stru
         return 0;
     const bool follows =
         way->import == NULL
-            ? mqtt_copy_exists(from, m) && mqtt_relay_live(d, way->to, m, SLICE_EMPTY, false)
+            ? response_has_copy(d, from, way, m)
             : has_copy && (is_followed || (mqtt_copy_follows_service(way->import->importer, way->share,
                                                                      way->before, unmapped) &&
                                            mqtt_copy_follows_mapping(way->share, unmapped, m->subject)));
@@ -137,30 +150,6 @@ static bool add_pending_response(struct delivery *d, const struct service_import
                                      .latency = l};
     *answer = import_expect_response(d, &r, text, reply);
     return *answer != NULL;
-}
-
-/* The checks are those of an MQTT publisher's server, which a NATS client's header has not passed. */
-slice import_way_back(struct delivery *d, const struct service_import *im, slice topic, bool is_imported,
-                      char text[IMPORT_WAY_BACK_MAX])
-{
-    _Static_assert((int)IMPORT_WAY_BACK_MAX >= (int)REPLY_MEASURED_LEN, "room for a reply subject");
-    const struct answer_request r = {.owner = im->exporter->account,
-                                     .requestor = im->importer->account,
-                                     .reply = topic,
-                                     .export = im->export,
-                                     .generation = im->importer->generation,
-                                     .grant = {im->importer->account, im->exporter->account, im->subject},
-                                     .response = im->export->response,
-                                     .threshold = im->export->threshold};
-    const bool is_own = is_imported && slice_starts(topic, SLICE_LIT("_R_."));
-    slice reply = SLICE_EMPTY;
-    if (!codec_subject_is_literal(topic) || slice_starts(topic, SLICE_LIT("$JS.")) ||
-        (!is_own && (permissions_reserved_reply(topic) || api_guard_reaches_api(d, r.requestor, topic))))
-        return SLICE_EMPTY;
-    struct answer *answer = import_expect_response(d, &r, text, &reply);
-    if (answer != NULL)
-        import_request_sent(d, r.owner, answer, true);
-    return reply;
 }
 
 static enum delivery_verdict forward_request(struct delivery *d, struct origin *from,

@@ -102,11 +102,16 @@ bool mqtt_relay_hook_add(struct mqtt_relay_hook *hook, struct account *a, struct
                   SUB_REMOTE) != NULL;
 }
 
+bool mqtt_is_relay_hook(const struct sub *sub)
+{
+    return delivery_kind(sub) == DELIVERY_SERVICE && slice_eq(sub_sid(sub), RELAY_SID);
+}
+
 static struct mqtt_relay_hook *find_hook(struct delivery *d, struct account *a, slice subject)
 {
     const struct sublist_result *r = delivery_match(d, a, subject);
     for (uint32_t i = 0; i < r->plain_count; i++) {
-        if (delivery_kind(r->plain[i]) == DELIVERY_SERVICE && slice_eq(sub_sid(r->plain[i]), RELAY_SID))
+        if (mqtt_is_relay_hook(r->plain[i]))
             return (struct mqtt_relay_hook *)r->plain[i]->target;
     }
     return NULL;
@@ -137,12 +142,13 @@ bool mqtt_relay_exists(struct delivery *d, struct account *a)
     return find_any_hook(d, a) != NULL;
 }
 
-bool mqtt_relay_write(struct delivery *d, struct account *a, const struct message *m)
+bool mqtt_relay_write(struct delivery *d, struct account *a, const struct message *m,
+                      struct mqtt_held_ack *held)
 {
     struct mqtt_relay_hook *hook = find_any_hook(d, a);
     const struct delivery_ops *ops = d->host->ops[DELIVERY_MQTT];
-    struct message copy = *m;
+    struct mqtt_relay_copy copy = {*m, held};
     if (hook != NULL)
-        return hook->write(hook, m);
-    return ops != NULL && ops->send != NULL && ops->send(d, NULL, a, NULL, &copy);
+        return hook->write(hook, d->loop, &copy);
+    return ops != NULL && ops->send != NULL && ops->send(d, NULL, a, NULL, &copy.message);
 }

@@ -39,6 +39,22 @@ bool mqtt_is_want(const struct sub *sub);
 /* Ends and frees the wants that were last used before this time. */
 void mqtt_wants_expire(struct table *wants, struct account *a, struct epoch_reader *r, int64_t before);
 
+/* The PubAck of a peer's write, which a relay holds back until it has stored a copy of that message. */
+struct mqtt_held_ack {
+    slice publisher; /* the write's reply subject */
+    /* The outputs. The write gets the reply subject `instead`, unless that is empty. A write that is refused
+     * must be dropped, so that its publisher repeats it. */
+    slice instead;
+    bool is_refused;
+    char room[256];
+};
+
+/* A copy for a relay. */
+struct mqtt_relay_copy {
+    struct message message;
+    struct mqtt_held_ack *held; /* may be NULL */
+};
+
 /* Takes over stored messages that arrive on leaf connections, or that a stream republishes: mqtt/relay.h. */
 struct mqtt_relay_hook {
     struct delivery_service service; /* first */
@@ -48,20 +64,24 @@ struct mqtt_relay_hook {
                    const struct message *m);
     /* [any loop] Returns whether it will write this message of its own domain. A reply subject then gets a
      * PubAck. */
-    bool (*write)(struct mqtt_relay_hook *, const struct message *m);
+    bool (*write)(struct mqtt_relay_hook *, struct net_loop *, const struct mqtt_relay_copy *);
 };
 
 /* Adds the hook for the lifetime of the account. Its subscription makes leaf nodes, and no other servers,
  * send the stored messages, even while their stream has no leader. A hook without `offer` sees none. Returns
  * false if a subject is invalid. */
 bool mqtt_relay_hook_add(struct mqtt_relay_hook *, struct account *a, struct epoch_reader *r);
+/* Returns whether the subscription is that of a hook. */
+bool mqtt_is_relay_hook(const struct sub *sub);
 /* [loop] Returns whether the account has a hook. */
 bool mqtt_relay_exists(struct delivery *d, struct account *a);
 /* [loop] Calls `offer` if this is a stored message and the account has a hook. Otherwise returns NULL. */
 char *mqtt_relay_offer(struct delivery *d, const struct origin *from, struct account *a, slice subject,
                        const struct message *m);
-/* [loop] Calls `write` for a message on a stored subject. A server without MQTT has no hooks. It calls
- * `send` of DELIVERY_MQTT instead, without an origin and a frame. Returns false if neither has taken it. */
-bool mqtt_relay_write(struct delivery *d, struct account *a, const struct message *m);
+/* [loop] Calls `write` for a message on a stored subject. Without a hook it calls
+ * `send` of DELIVERY_MQTT instead, without an origin and a frame, with the message of a struct
+ * mqtt_relay_copy. Returns false if neither has taken it. `held` may be NULL. */
+bool mqtt_relay_write(struct delivery *d, struct account *a, const struct message *m,
+                      struct mqtt_held_ack *held);
 
 #endif

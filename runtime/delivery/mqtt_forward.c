@@ -102,7 +102,7 @@ void mqtt_put_copy_lines(slice hdr, unsigned keeps, struct byte_buf *out)
     }
 }
 
-bool mqtt_store_listens(struct delivery *d, struct account *a)
+static bool has_listener(struct delivery *d, struct account *a, bool counts_relay)
 {
     bool found = false;
     if (d->depth + 1 >= DELIVERY_DEPTH_MAX)
@@ -112,10 +112,20 @@ bool mqtt_store_listens(struct delivery *d, struct account *a)
     for (uint32_t i = 0; !found && i < r->plain_count; i++) {
         const struct sub *s = r->plain[i];
         found = delivery_kind(s) >= DELIVERY_SERVICE && slice_eq_str(sub_subject(s), "$MQTT.msgs.>") &&
-                !delivery_is_beyond_leaf(s);
+                !delivery_is_beyond_leaf(s) && (counts_relay || !mqtt_is_relay_hook(s));
     }
     d->depth--;
     return found;
+}
+
+bool mqtt_store_listens(struct delivery *d, struct account *a)
+{
+    return has_listener(d, a, true);
+}
+
+bool mqtt_store_has_leader(struct delivery *d, struct account *a)
+{
+    return has_listener(d, a, false);
 }
 
 static bool publish_copy(struct delivery *d, struct account *a, struct message copy)
@@ -125,8 +135,8 @@ static bool publish_copy(struct delivery *d, struct account *a, struct message c
     return delivery_publish_inside(d, &(struct origin){.from = FROM_INTERNAL}, a, &copy) > 0;
 }
 
-bool mqtt_relay_live(struct delivery *d, struct account *a, const struct message *m, slice line,
-                     bool tries_once)
+static bool relay(struct delivery *d, struct account *a, const struct message *m, slice line, bool tries_once,
+                  struct mqtt_held_ack *held)
 {
     struct byte_buf subject = {0}, hdr = {0};
     if (m->shown.len > 0 || m->subject.ptr[0] == '$' || (d->trace != NULL && d->trace->start.only))
@@ -144,10 +154,22 @@ bool mqtt_relay_live(struct delivery *d, struct account *a, const struct message
     buf_slice(&hdr, SLICE_LIT("\r\n"));
     const struct message copy = {.subject = buf_view(&subject), .hdr = buf_view(&hdr), .data = m->data};
     const bool is_whole = !subject.failed && !hdr.failed;
-    bool is_taken = is_whole && mqtt_relay_write(d, a, &copy);
-    if (is_whole && !is_taken && (is_direct || tries_once))
+    bool is_taken = is_whole && mqtt_relay_write(d, a, &copy, held);
+    if (is_whole && !is_taken && (is_direct || tries_once) && (held == NULL || !held->is_refused))
         is_taken = publish_copy(d, a, copy) && is_direct;
     buf_free(&subject);
     buf_free(&hdr);
     return is_taken;
+}
+
+bool mqtt_relay_live(struct delivery *d, struct account *a, const struct message *m, slice line,
+                     bool tries_once)
+{
+    return relay(d, a, m, line, tries_once, NULL);
+}
+
+bool mqtt_relay_stored(struct delivery *d, struct account *a, const struct message *m, slice line,
+                       struct mqtt_held_ack *held)
+{
+    return relay(d, a, m, line, true, held);
 }

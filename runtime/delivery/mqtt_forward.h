@@ -37,7 +37,9 @@ enum mqtt_target {
     /* A domain whose queue is not new. Until then, the exchange of retained values brings it what was
      * published before the first contact. */
     MQTT_TARGET_KNOWN = 'k',
+    MQTT_TARGET_REPLICA = 'r', /* with MQTT_NO_HASH: a server of the cluster has a replica of the stream */
 };
+#define MQTT_NO_HASH "00000000"
 enum { MQTT_NAME_HASH = 8, MQTT_TARGET = 1 + MQTT_NAME_HASH, MQTT_MARKER_MAX = 40 /* bytes */ };
 
 /* Marks a stored message whose Nmqtt-Reply the account's own publisher may not have chosen. */
@@ -48,6 +50,8 @@ enum { MQTT_NAME_HASH = 8, MQTT_TARGET = 1 + MQTT_NAME_HASH, MQTT_MARKER_MAX = 4
 /* Writes the hash of a site, which differs from that of a domain with the same name. */
 void mqtt_site_hash(slice site, char out[MQTT_NAME_HASH]);
 
+struct mqtt_held_ack; /* mqtt_edge.h */
+
 enum { MQTT_KEEPS_ID = 1, MQTT_KEEPS_REPLY = 2 };
 /* Appends the headers that a further stored copy takes over from a message, without the final empty line. */
 void mqtt_put_copy_lines(slice hdr, unsigned keeps, struct byte_buf *out);
@@ -57,8 +61,14 @@ void mqtt_put_copy_lines(slice hdr, unsigned keeps, struct byte_buf *out);
 bool mqtt_relay_live(struct delivery *d, struct account *a, const struct message *m, slice line,
                      bool tries_once);
 
-/* Returns whether $MQTT_msgs has a leader on this side of the leaf links. */
+/* Like mqtt_relay_live with one try, for the copy of a write whose reply subject is `held->publisher`. */
+bool mqtt_relay_stored(struct delivery *d, struct account *a, const struct message *m, slice line,
+                       struct mqtt_held_ack *held);
+
+/* Returns whether $MQTT_msgs has a leader on this side of the leaf links, or this server a relay for it. */
 bool mqtt_store_listens(struct delivery *d, struct account *a);
+/* The same, without the relay. */
+bool mqtt_store_has_leader(struct delivery *d, struct account *a);
 
 /* Returns the letters of a write's reply subject that name its publisher and number. Each attempt has the
  * same. Returns an empty slice if the subject has none. */

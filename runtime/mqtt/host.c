@@ -27,28 +27,36 @@ static const struct mqtt_events events = {.session_ended = mqtt_reaper_inherit,
                                           .wants_renewed = on_wants_renewed,
                                           .needs_relay = mqtt_relay_start};
 
-/* The catalog also knows of a stream that has no leader, but only a server with JetStream has one. */
+/* The catalog and the marker of its replicas also show a stream that has no leader. */
 static bool domain_has_store(struct delivery *d, struct account *a)
 {
     return mqtt_store_listens(d, a) ||
-           d->host->captures(d->host, a->name, SLICE_LIT(QUEUES_TOPICS "_")) == DELIVERY_CAPTURED;
+           d->host->captures(d->host, a->name, SLICE_LIT(QUEUES_TOPICS "_")) == DELIVERY_CAPTURED ||
+           mqtt_has_marker(d, a, MQTT_TARGET_REPLICA, MQTT_NO_HASH, SLICE_EMPTY);
 }
 
-/* [any loop] Takes a stored copy on a server without MQTT. An account's first one starts its relay. */
+/* [any loop] Takes a stored copy of an account without a hook. On a server without MQTT, the first one starts
+ * the account's relay. Any other server has not started that yet, and leaves the retries to the publisher. */
 static bool relay_copy(struct delivery *d, struct origin *from, struct account *account,
                        const struct delivery_frame *to, struct message *m)
 {
     struct mqtt_host *h = CONTAINER_OF((struct delivery_ops *)(uintptr_t)d->host->ops[DELIVERY_MQTT],
                                        struct mqtt_host, relay_ops);
+    const struct mqtt_relay_copy *copy = CONTAINER_OF(m, struct mqtt_relay_copy, message);
     struct mqtt_account *a = mqtt_first_account(h);
     (void)from;
     (void)to;
+    if (!h->only_relays && copy->held == NULL)
+        return false;
     while (a != NULL && a->account != account)
         a = a->next;
-    if (h->ending || ((a == NULL || a->link.store == 0) && !domain_has_store(d, account)))
+    if (copy->held == NULL && (a == NULL || a->link.store == 0) && !domain_has_store(d, account))
         return false;
-    a = a != NULL ? a : mqtt_account_of(h, account, &d->loop->reader);
-    return a != NULL && mqtt_relay_take(a, m);
+    if (a == NULL && !h->ending)
+        a = mqtt_account_of(h, account, &d->loop->reader);
+    if (a == NULL && copy->held != NULL)
+        copy->held->is_refused = true;
+    return a != NULL && (h->only_relays ? mqtt_relay_take(a, d->loop, copy) : mqtt_relay_once(a, d, copy));
 }
 
 const struct delivery_ops *mqtt_host_relay_ops(const struct mqtt_host *h)
@@ -67,6 +75,7 @@ struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_s
     h->converts_consumers = settings->converts_consumers;
     atomic_init(&h->session_expiry, settings->session_expiry);
     h->only_relays = settings->only_relays;
+    h->relay_ops = mqtt_delivery_ops;
     h->relay_ops.send = relay_copy;
     if (!h->only_relays) /* No client chooses the keys of its tables. */
         env_random(clients->env, &h->seed, sizeof h->seed);

@@ -116,8 +116,8 @@ void mqtt_accept_websocket(struct mqtt_host *h, struct websocket_upgrade *d,
 /* [any] Returns how often a member of a shared subscription could not be sent one of its messages. */
 uint64_t mqtt_host_declined(const struct mqtt_host *h);
 
-/* [any] Returns the operations for DELIVERY_MQTT of a host that only relays. They live as long as the host.
- */
+/* [any] Returns the operations for DELIVERY_MQTT, which add `send` (delivery/mqtt_edge.h) to those below.
+ * They live as long as the host. */
 const struct delivery_ops *mqtt_host_relay_ops(const struct mqtt_host *h);
 
 /* The delivery operations for DELIVERY_MQTT. */

@@ -9,6 +9,7 @@
 #include "simulations/jobs/jobs_sim.h"
 #include "simulations/keys/keys_sim.h"
 #include "simulations/liveness/liveness_sim.h"
+#include "simulations/mqtt/mqtt_copies_sim.h"
 #include "simulations/mqtt/mqtt_fleet_sim.h"
 #include "simulations/mqtt/mqtt_sim.h"
 #include "simulations/mqtt/mqtt_slow_sim.h"
@@ -49,6 +50,7 @@ static const struct {
     {"guarded-work", guarded_work_sim},
     {"snapshot", snapshot_sim},
     {"mqtt-fleet", mqtt_fleet_sim},
+    {"mqtt-copies", mqtt_copies_sim},
     {"mqtt-slow", mqtt_slow_sim},
     {"copy", copy_sim},
     {"outage", outage_sim},

@@ -468,8 +468,9 @@ static void publish_admitted(struct leaf *f, struct delivery *d, struct origin *
 {
     if (lacks_copy && (refers_targets(from) || !leaf_mqtt_copy_mapped(f, d, from, m)))
         from->mqtt_copy = MQTT_COPY_NONE;
-    leaf_mqtt_copy_stored(f, d, sent, m);
-    (refers_targets(from) ? publish_referred : publish)(f, d, from, sent, m);
+    struct mqtt_held_ack held;
+    if (leaf_mqtt_copy_stored(f, d, sent, m, &held))
+        (refers_targets(from) ? publish_referred : publish)(f, d, from, sent, m);
 }
 
 static void publish_stamped(struct leaf *f, struct delivery *d, struct origin *from, slice sent,

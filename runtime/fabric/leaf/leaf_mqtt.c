@@ -247,26 +247,35 @@ static void put_mapped_lines(const struct leaf *f, const struct message *m, stru
 
 /* The peer repeats its stored message after a failure, but not the live one. A copy that the peer has made
  * for its own mapping has no live message on this side. */
-void leaf_mqtt_copy_stored(const struct leaf *f, struct delivery *d, slice sent, const struct message *m)
+bool leaf_mqtt_copy_stored(const struct leaf *f, struct delivery *d, slice sent, struct message *m,
+                           struct mqtt_held_ack *held)
 {
     const slice topic = mqtt_stored_topic(sent);
     slice unused;
-    if (!f->is_mqtt_guest || topic.len == 0 || !mqtt_copy_is_announced(m->hdr) || m->share == NULL ||
-        m->share->mappings == NULL || codec_headers_get(m->hdr, SLICE_LIT(MAPPED_FROM), &unused))
-        return;
+    if (topic.len == 0 || m->share == NULL || m->share->mappings == NULL || !mqtt_copy_is_announced(m->hdr))
+        return true;
     const slice mapped = delivery_mapped(d, m->share, topic, d->depth + 1);
-    if (mapped.len == 0 || mqtt_copy_follows_mapping(m->share, topic, mapped) || leaf_mqtt_is_followed(f, d))
-        return;
+    if (mapped.len == 0 || mqtt_copy_follows_mapping(m->share, topic, mapped) || !f->is_mqtt_guest ||
+        codec_headers_get(m->hdr, SLICE_LIT(MAPPED_FROM), &unused) || leaf_mqtt_is_followed(f, d))
+        return true;
+    const bool is_awaited = mqtt_copy_is_confirmed(m->reply);
     struct byte_buf lines = {0};
     struct message copy = {.subject = mapped, .hdr = m->hdr, .data = m->data};
-    if (mqtt_copy_is_confirmed(m->reply))
+    *held = (struct mqtt_held_ack){.publisher = m->mapped_reply.len > 0 ? m->mapped_reply : m->reply};
+    if (is_awaited)
         codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-Reply"), &copy.reply);
     put_mapped_lines(f, m, &lines);
+    held->is_refused = lines.failed && is_awaited;
     if (lines.failed)
-        link_log(&f->link, LOG_WRN, "MQTT sessions miss a mapped message: out of memory");
-    else /* The relay warns if it cannot take the copy, which then gets one attempt. */
-        (void)mqtt_relay_live(d, f->principal.account, &copy, buf_view(&lines), true);
+        link_log(&f->link, LOG_WRN, "MQTT sessions may miss a mapped message: out of memory");
+    else /* The relay warns if it cannot take the copy. */
+        (void)mqtt_relay_stored(d, f->principal.account, &copy, buf_view(&lines), is_awaited ? held : NULL);
     buf_free(&lines);
+    if (held->instead.len > 0) {
+        m->reply = held->instead;
+        m->mapped_reply = SLICE_EMPTY;
+    }
+    return !held->is_refused;
 }
 
 /* Like the live message, its copy does not go back. */

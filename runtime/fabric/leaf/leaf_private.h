@@ -406,8 +406,12 @@ void leaf_mqtt_meet_system_hub(struct leaf *f, slice domain);
 bool leaf_mqtt_copy_mapped(const struct leaf *f, struct delivery *d, const struct origin *from,
                            const struct message *m);
 /* Makes that copy from the stored message of a peer that keeps its sessions in this domain. `sent` is the
- * subject before the mappings. Does nothing for other messages. */
-void leaf_mqtt_copy_stored(const struct leaf *f, struct delivery *d, slice sent, const struct message *m);
+ * subject before the mappings. Does nothing for other messages. The PubAck then waits for the copy, so `m`
+ * gets a reply subject that lies in `held`. Returns false if `m` must be dropped, for the peer to repeat it.
+ */
+struct mqtt_held_ack;
+bool leaf_mqtt_copy_stored(const struct leaf *f, struct delivery *d, slice sent, struct message *m,
+                           struct mqtt_held_ack *held);
 /* Notes the domain that the peer has named. */
 void leaf_mqtt_set_domain(struct leaf *f, slice domain);
 /* Returns whether this side's $MQTT_msgs follows that of the peer's domain. */

@@ -480,7 +480,8 @@ enum store_rc queue_drop_withheld(struct queues *t, struct queue *q,
 
 static bool deliver(struct queues *t, const struct queue *q, const struct store_msg *m, uint64_t number)
 {
-    const uint64_t numbers[] = {q->reader.ticket, m->seq, number, 0, q->newest};
+    const uint64_t numbers[] = {q->reader.ticket, m->seq, number, queue_forwards(q) ? (uint64_t)m->ts : 0,
+                                q->newest};
     uint8_t room[160], digits[20];
     struct codec_out reply = codec_out_on(room, sizeof room);
     codec_out_put(&reply, SLICE_LIT("$JS.ACK." QUEUES_STREAM "."));

@@ -70,6 +70,12 @@ void queues_report_followers(const struct queues *t, void (*fn)(void *ctx, slice
     }
 }
 
+bool queues_have_follower(struct queues *t, slice name)
+{
+    const struct queue *q = queue_find(t, name);
+    return q != NULL && queue_forwards(q);
+}
+
 bool queues_end_account_followers(struct queues *t, int64_t now)
 {
     bool are_left = false;

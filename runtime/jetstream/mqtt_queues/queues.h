@@ -17,6 +17,8 @@
 
 struct queues;
 
+enum { QUEUES_REPLY_KEY = 32 /* bytes */ };
+
 /* The limits on a queue's unsent messages. 0 means no limit. */
 struct queue_limits {
     uint64_t messages, bytes;
@@ -58,6 +60,8 @@ struct queues_sink {
     void (*warn)(void *ctx, const char *line);
     /* Returns whether a stream of the account captures the subject, or any topic if that is empty. */
     bool (*captures)(void *ctx, slice subject);
+    /* Writes the key with which this follower seals reply subjects. Returns false if there is none yet. */
+    bool (*reply_key)(void *ctx, slice target, uint8_t key[QUEUES_REPLY_KEY]);
 };
 
 /* Creates the engine and registers it as the retention hook (struct stream_holder) of a stream that is not
@@ -96,6 +100,8 @@ bool queues_followers_have_changed(struct queues *);
 /* Calls `fn` with the target of each forwarding queue, and with a reply subject that names this store. */
 void queues_report_followers(const struct queues *, void (*fn)(void *ctx, slice target, slice own_reply),
                              void *ctx);
+/* Returns whether there is a forwarding queue with this name. */
+bool queues_have_follower(struct queues *, slice name);
 /* Deletes the forwarding queues of accounts that hold no message. Returns whether others are left. */
 bool queues_end_account_followers(struct queues *, int64_t now);
 

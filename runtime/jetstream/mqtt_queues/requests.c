@@ -7,6 +7,7 @@
 #include "codec/sink.h"
 #include "delivery/mqtt_bridge.h"
 #include <midge/subject.h>
+#include <sodium.h>
 
 #define LINK_TIMEOUT (20 * QUEUES_TICK)
 
@@ -222,6 +223,18 @@ static bool precedes_deletion(struct queues *t, const struct queue_spec *spec)
 
 /* ---- the verbs ---- */
 
+static void put_reply_key(struct queues *t, const struct queue *q, struct byte_buf *b)
+{
+    uint8_t key[QUEUES_REPLY_KEY];
+    char hex[2 * sizeof key + 1];
+    if (!queue_forwards(q) || queue_forwards_to_domain(q) ||
+        !t->sink.reply_key(t->sink.ctx, slice_first(q->label, MQTT_TARGET), key))
+        return;
+    buf_slice(b, SLICE_LIT(",\"key\":\""));
+    buf_slice(b, slice_str(sodium_bin2hex(hex, sizeof hex, key, sizeof key)));
+    buf_u8(b, '"');
+}
+
 static void answer_open(struct queues *t, const struct queue *q, const struct queue_spec *spec, slice to,
                         bool created)
 {
@@ -233,6 +246,7 @@ static void answer_open(struct queues *t, const struct queue *q, const struct qu
     put_number(&b, ",\"newest\":", queue_messages(q) > 0 ? q->newest : 0);
     put_number(&b, ",\"delivered\":{\"stream_seq\":", q->newest_sent);
     put_number(&b, "},\"seq\":", stream_last_proposed(t->stream));
+    put_reply_key(t, q, &b);
     buf_slice(&b,
               created ? SLICE_LIT(",\"did_create\":true,\"positions\":[") : SLICE_LIT(",\"positions\":["));
     for (const char *comma = ""; queue_filter_next(&r, &f); comma = ",")
@@ -386,6 +400,13 @@ static void on_follow(struct queues *t, const struct stream_message *m)
     if (!is_valid ||
         (q != NULL ? !queue_forwards(q) : !spec.may_create || !t->sink.may_forward(t->sink.ctx))) {
         refuse(t, m->reply, QUEUE_BAD_REQUEST, "bad request", 0);
+        return;
+    }
+    /* A new key precedes the queue's entry in the log, so it is durable when the reply names it. */
+    if (spec.label.ptr[0] == MQTT_TARGET_ACCOUNT &&
+        !t->sink.reply_key(t->sink.ctx, slice_first(spec.label, MQTT_TARGET),
+                           (uint8_t[QUEUES_REPLY_KEY]){0})) {
+        refuse(t, m->reply, QUEUE_UNAVAILABLE, "the queue cannot be stored now", 0);
         return;
     }
     spec.session = QUEUE_FOLLOWER;

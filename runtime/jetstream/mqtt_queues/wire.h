@@ -7,7 +7,8 @@
  *   open    struct queue_spec  ticket, link, did_create, positions (in the order of the filters),
  *                              newest (the last message that waits, or 0), and
  *                              delivered.stream_seq, the newest message that the client may have got
- *   follow  struct queue_spec  as open, for a forwarding queue, which only `may_create` creates
+ *   follow  struct queue_spec  as open, for a forwarding queue, which only `may_create` creates;
+ *                              key, for an account (delivery/import_stored.h)
  *   ack     struct queue_ack   none, but a follower gets an error if its ticket, which is `seq`, is unknown
  *   delete  name [uv fence]    success
  *   sweep   name, uv fence     as delete, but a queue with a connected session stays
@@ -23,8 +24,9 @@
  * the last part of an `open` that exceeds max_payload
  *
  * Errors have the form of the JetStream API. A delivery goes to the inbox like that of a push consumer, with
- * the reply subject $JS.ACK.<stream>.<name>.<ticket>.<sequence>.<number>.0.<the queue's newest sequence>.
- * Numbers count from 1 for each ticket. A *probe* has sequence 0 and the number of the last delivery.
+ * the reply subject $JS.ACK.<stream>.<name>.<ticket>.<sequence>.<number>.<time>.<the newest sequence>.
+ * Only a forwarding queue names the message's time. Numbers count from 1 for each ticket.
+ * A *probe* has sequence 0 and the number of the last delivery.
  * A message without a reply subject says that its sender no longer leads.
  *
  * A *forwarding queue* serves a *follower*, which is the stream of another domain or account. Its session is

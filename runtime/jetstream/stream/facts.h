@@ -37,6 +37,9 @@ enum fact_kind {
     FACT_ERASED = 'X',
     FACT_LEASED = 'L',   /* The leader postpones removals for a backup (stream_lease_take). */
     FACT_UNCOPIED = 'Q', /* The first message whose copy $MQTT_msgs may lack (mqtt_copies.h). */
+    /* $MQTT_msgs has these for responses through service imports (node/hosted/forward_responses.c). */
+    FACT_REPLY_SECRET = 'Y',
+    FACT_DEADLINE = 'D', /* Named by account and request: until when the next response passes. */
     /* Named by a durable consumer with mem_storage: whether a restart has ended it, and its filters. */
     FACT_VOLATILE = 'v',
     FACT_LAST_ID = 'l',    /* the ID of the message `as_of` */

@@ -68,8 +68,11 @@ static inline uint64_t mqtt_copy_origin(const struct stream *s)
 /* Returns whether an MQTT publisher waits for this stream's PubAck of the message. */
 bool mqtt_has_waiting_publisher(const struct incoming *);
 /* Gives the sink the copy of `m`, which must have a QoS and is republished to `to`, once `mark` is durable.
- */
-void mqtt_send_copy(struct stream *, slice to, slice reply, const struct store_msg *m, uint64_t mark);
+ * With `is_repeat` the copy names the time of `m`, since when $MQTT_msgs may have it already. */
+void mqtt_send_copy(struct stream *, slice to, slice reply, const struct store_msg *m, uint64_t mark,
+                    bool is_repeat);
+/* Returns that time, or 0 if the headers have none. */
+int64_t mqtt_copy_repeats_since(slice hdr);
 /* Republishes the new message `m` to `to` in that way. Returns false, and does nothing, if no MQTT publisher
  * waits for it. */
 bool mqtt_republish_awaited(const struct incoming *, slice to, const struct store_msg *m, uint64_t last);

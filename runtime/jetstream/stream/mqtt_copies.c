@@ -88,7 +88,7 @@ bool mqtt_copies_republish(const struct incoming *d, slice to, const struct stor
     seqset_insert(&s->mqtt_copies.unconfirmed, m->seq);
     const slice reply = reply_for(s, m->seq, text);
     republish_live(s, to, reply, m, last, mark);
-    mqtt_send_copy(s, to, reply, m, mark);
+    mqtt_send_copy(s, to, reply, m, mark, false);
     return true;
 }
 
@@ -119,7 +119,7 @@ static bool send_again(struct stream *s, uint64_t seq, int64_t now, size_t *byte
     if (rc == STORE_AGAIN || store_error_is_transient(rc))
         return false;
     if (rc == STORE_OK && mqtt_has_qos(m.hdr) && republish_to(s, m.subject, now, &to) && to.ptr[0] != '$') {
-        mqtt_send_copy(s, to, reply_for(s, seq, text), &m, reply_mark(s));
+        mqtt_send_copy(s, to, reply_for(s, seq, text), &m, reply_mark(s), true);
         c->awaited++;
         *bytes += m.data.len;
     } else {

@@ -3,6 +3,8 @@
 
 #include "codec/sink.h"
 
+#define SINCE "Nmqtt-Since"
+
 void mqtt_count_refusal(struct stream *s, slice reply, enum js_error error)
 {
     if (slice_starts(reply, SLICE_LIT("$MQTT.JSA.")) && !stream_kind_is_mqtt(s->view.traits.kind) &&
@@ -22,7 +24,8 @@ bool mqtt_has_waiting_publisher(const struct incoming *d)
 
 /* The copy has an ID only if it can come again: if the message has one, or mqtt_copies.h covers it. That
  * takes the place of the message's own, which another stream may see too. */
-void mqtt_send_copy(struct stream *s, slice to, slice reply, const struct store_msg *m, uint64_t mark)
+void mqtt_send_copy(struct stream *s, slice to, slice reply, const struct store_msg *m, uint64_t mark,
+                    bool is_repeat)
 {
     struct codec_out *out = &s->copy_hdr;
     const size_t head = sizeof "NATS/1.0\r\nNmqtt-Pub:1\r\n" - 1;
@@ -37,7 +40,7 @@ void mqtt_send_copy(struct stream *s, slice to, slice reply, const struct store_
     for (const uint8_t *end; rest.len > 2 && (end = memchr(rest.ptr, '\n', rest.len)) != NULL;) {
         const slice line = slice_first(rest, (size_t)(end - rest.ptr) + 1);
         const bool is_id = slice_starts(line, SLICE_LIT("Nats-Msg-Id:"));
-        if (!is_id)
+        if (!is_id && !slice_starts(line, SLICE_LIT(SINCE ":")))
             codec_out_put(out, line);
         has_id |= is_id;
         rest = slice_from(rest, line.len);
@@ -47,6 +50,11 @@ void mqtt_send_copy(struct stream *s, slice to, slice reply, const struct store_
         codec_out_put(out, sink_digits(digits, mqtt_copy_origin(s)));
         codec_out_byte(out, '-');
         codec_out_put(out, sink_digits(digits, m->seq));
+        codec_out_put(out, SLICE_LIT("\r\n"));
+    }
+    if (is_repeat) {
+        codec_out_put(out, SLICE_LIT(SINCE ":"));
+        codec_out_put(out, sink_digits(digits, (uint64_t)m->ts));
         codec_out_put(out, SLICE_LIT("\r\n"));
     }
     codec_headers_end(out);
@@ -61,12 +69,22 @@ void mqtt_send_copy(struct stream *s, slice to, slice reply, const struct store_
         mark);
 }
 
+int64_t mqtt_copy_repeats_since(slice hdr)
+{
+    slice digits = SLICE_EMPTY;
+    uint64_t since = 0;
+    codec_headers_get(hdr, SLICE_LIT(SINCE), &digits);
+    for (size_t i = 0; i < digits.len; i++)
+        since = since * 10 + (uint8_t)(digits.ptr[i] - '0');
+    return since <= INT64_MAX ? (int64_t)since : 0;
+}
+
 bool mqtt_republish_awaited(const struct incoming *d, slice to, const struct store_msg *m, uint64_t last)
 {
     if (!mqtt_has_waiting_publisher(d) || to.ptr[0] == '$')
         return false;
     republish_live(d->s, to, d->entry->message.reply, m, last, reply_mark(d->s));
-    mqtt_send_copy(d->s, to, d->entry->message.reply, m, reply_mark(d->s));
+    mqtt_send_copy(d->s, to, d->entry->message.reply, m, reply_mark(d->s), false);
     return true;
 }
 
@@ -77,6 +95,6 @@ bool mqtt_republish_repeat(const struct incoming *d, uint64_t seq)
         !republish_to(d->s, d->subject, d->now, &to) || to.ptr[0] == '$')
         return false;
     mqtt_send_copy(d->s, to, d->entry->message.reply,
-                   &(struct store_msg){.seq = seq, .hdr = d->hdr, .data = d->data}, reply_mark(d->s));
+                   &(struct store_msg){.seq = seq, .hdr = d->hdr, .data = d->data}, reply_mark(d->s), false);
     return true;
 }

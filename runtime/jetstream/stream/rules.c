@@ -179,6 +179,21 @@ static bool is_release_id(slice id)
     return end > prefix.len && id.ptr[end - 1] == '-';
 }
 
+/* Returns for how long an ID of $MQTT_msgs counts, if it is still known. A mapped copy comes again with its
+ * release, and a singleton's response (delivery/import_stored.h) at any time. The ID of a republished copy
+ * names a sequence, which a restored stream uses again. So it counts longer only for a repeat, and since the
+ * time of the original (mqtt_copies.h). */
+static int64_t lasting_window(const struct incoming *d, slice id)
+{
+    const slice mapped = SLICE_LIT("mapped-");
+    if (is_release_id(slice_starts(id, mapped) ? slice_from(id, mapped.len) : id) ||
+        slice_starts(id, SLICE_LIT("mqtt-response-")))
+        return INT64_MAX;
+    const int64_t since = slice_starts(id, SLICE_LIT("copy-")) ? mqtt_copy_repeats_since(d->hdr) : 0,
+                  age = since > 0 && since < d->ts ? d->ts - since : 0;
+    return id_window(d->s) < INT64_MAX - age ? id_window(d->s) + age : INT64_MAX;
+}
+
 void stream_prefetch_id(const struct stream *s, slice hdr)
 {
     enum { CACHED_IDS = 32768 }; /* Up to this many IDs, the table's slots fit into the processor's cache. */
@@ -199,8 +214,8 @@ enum verdict rule_duplicate(struct incoming *d)
         return VERDICT_PASS;
     if (s->rewound) /* The table may have the IDs of lost messages. */
         return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_WRITE_FAILED));
-    bool lasts = lasting_ids(s) > 0 && is_release_id(id);
-    d->duplicate_of = msg_ids_find(&s->ids, id, d->ts, lasts ? INT64_MAX : id_window(s));
+    d->duplicate_of =
+        msg_ids_find(&s->ids, id, d->ts, lasting_ids(s) > 0 ? lasting_window(d, id) : id_window(s));
     return d->duplicate_of == 0 ? VERDICT_PASS : VERDICT_DUPLICATE;
 }
 

@@ -324,6 +324,9 @@ static bool is_from_other_store(const struct mqtt_pending_request *call, const s
 {
     struct mqtt_account *a = call->account;
     slice ack = slice_make(k->data, k->len);
+    if (is_kind(call, "MH") || is_kind(call, "MC")) /* These go to this server's domain (held_ack.h). */
+        return k->over_leaf && (!slice_starts(ack, SLICE_LIT("{\"stream\"")) ||
+                                !slice_eq(domain_of(ack), client_settings(a->host->clients)->info.domain));
     if (a->host->alone || (!is_kind(call, "SP") && !is_kind(call, "MS")))
         return false;
     if (!slice_starts(ack, SLICE_LIT("{\"stream\"")))

@@ -6,6 +6,7 @@
 #include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_edge.h"
 #include "jetstream/mqtt_queues/numbers.h"
+#include "mqtt/publish/held_ack.h"
 #include "mqtt/session/session.h"
 
 #include <stdio.h>
@@ -184,11 +185,47 @@ static bool post(struct mqtt_relay *r, slice subject, const struct message *m,
     return true;
 }
 
-static bool write_local(struct mqtt_relay_hook *hook, const struct message *m)
+/* A write to another domain's stream only passes through, so no PubAck is held for it. */
+static bool is_held(const struct mqtt_account *a, const struct mqtt_relay_copy *copy)
+{
+    const uint32_t store = a->link.store;
+    struct queue_order order;
+    return copy->held != NULL &&
+           (store == 0 || !queue_order_read(copy->held->publisher, &order) || order.store == store);
+}
+
+static bool post_copy(struct mqtt_relay *r, struct net_loop *l, const struct mqtt_relay_copy *copy)
+{
+    struct mqtt_account *a = r->session->account;
+    struct message m = copy->message;
+    char room[MQTT_REPLY_MAX];
+    if (!is_held(a, copy))
+        return !a->host->ending && post(r, m.subject, &m, NULL);
+    struct held_ack *h = a->host->ending ? NULL : mqtt_hold_ack(a, l, copy->held, room, &m.reply);
+    copy->held->is_refused = h == NULL || !post(r, m.subject, &m, NULL);
+    if (h != NULL && copy->held->is_refused)
+        mqtt_held_ack_free(h);
+    return !copy->held->is_refused;
+}
+
+bool mqtt_relay_once(struct mqtt_account *a, struct delivery *d, const struct mqtt_relay_copy *copy)
+{
+    struct message m = copy->message;
+    struct message_sizes sizes;
+    char room[MQTT_REPLY_MAX];
+    if (!is_held(a, copy))
+        return false;
+    copy->held->is_refused = mqtt_hold_ack(a, d->loop, copy->held, room, &m.reply) == NULL;
+    message_sizes(&m, &sizes);
+    if (!copy->held->is_refused)
+        delivery_publish_inside(d, &(struct origin){.from = FROM_INTERNAL}, a->account, &m);
+    return !copy->held->is_refused;
+}
+
+static bool write_local(struct mqtt_relay_hook *hook, struct net_loop *l, const struct mqtt_relay_copy *copy)
 {
     struct mqtt_relay *r = CONTAINER_OF(hook, struct mqtt_relay, hook);
-    const struct mqtt_account *a = r->session->account;
-    return a->link.store != 0 && !a->host->ending && post(r, m->subject, m, NULL);
+    return (r->session->account->link.store != 0 || copy->held != NULL) && post_copy(r, l, copy);
 }
 
 static char *offer(struct mqtt_relay_hook *hook, const struct origin *from, slice subject,
@@ -228,9 +265,9 @@ void mqtt_relay_new(struct mqtt_account *a)
     a->relay = new_relay(a, &a->host->clients->loops->loops[0]);
 }
 
-bool mqtt_relay_take(struct mqtt_account *a, const struct message *m)
+bool mqtt_relay_take(struct mqtt_account *a, struct net_loop *l, const struct mqtt_relay_copy *copy)
 {
-    return post(a->relay, m->subject, m, NULL);
+    return post_copy(a->relay, l, copy);
 }
 
 void mqtt_relay_start(struct mqtt_account *a, struct net_loop *l)

@@ -117,14 +117,15 @@ static inline bool api_says(const char *subject, const char *body, const char *w
 /* Publishes so many times this byte with QoS 1 or 2, and waits for the first acknowledgement. */
 static inline void publish(struct sim_client *c, struct codec_mqtt_publish p, char byte, size_t size)
 {
-    uint8_t *bytes = malloc(2 * size + 64);
+    const size_t room = size + p.topic.len + 64;
+    uint8_t *bytes = malloc(size + room);
     p.payload = slice_make(memset(bytes, byte, size), size);
     p.size = (uint32_t)size;
     p.packet_id = 1;
     p.payload_complete = true;
     const struct codec_mqtt_event e = {
         .type = CODEC_MQTT_PUBLISH, .version = p.properties.len > 0 ? 5 : 4, .publish = p};
-    CU_ASSERT_TRUE(exchange(c, slice_make(bytes + size, codec_mqtt_encode(&e, bytes + size, size + 64)),
+    CU_ASSERT_TRUE(exchange(c, slice_make(bytes + size, codec_mqtt_encode(&e, bytes + size, room)),
                             p.qos == 1 ? PUBACK : PUBREC));
     free(bytes);
 }

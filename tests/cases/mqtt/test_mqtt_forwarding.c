@@ -550,13 +550,13 @@ static struct sim_client *log_in_v5_as(char user)
 }
 
 /* Takes a PUBLISH of QoS 1 on a topic of one letter, and copies its Response Topic, which may be empty. */
-static void take_request(struct sim_client *c, char topic[32])
+static void take_request(struct sim_client *c, char topic[128])
 {
     run(1);
     const slice in = sim_client_received(c);
     NEED(in.len > 8 && in.ptr[0] == 0x32);
     const bool has_topic = in.ptr[7] > 0 && in.ptr[8] == CODEC_MQTT_RESPONSE_TOPIC;
-    snprintf(topic, 32, "%.*s", has_topic ? in.ptr[10] : 0, has_topic ? (const char *)in.ptr + 11 : "");
+    snprintf(topic, 128, "%.*s", has_topic ? in.ptr[10] : 0, has_topic ? (const char *)in.ptr + 11 : "");
     sim_client_put(c, slice_make((const uint8_t[]){0x40, 2, in.ptr[5], in.ptr[6]}, 4));
     sim_client_consume(c, 2u + in.ptr[1]);
 }
@@ -566,7 +566,7 @@ static void take_request(struct sim_client *c, char topic[32])
 
 static void an_imported_request_waits_for_its_responder_and_gets_its_response(void)
 {
-    char topic[32];
+    char topic[128];
     add_server("", SERVICE_ACCOUNTS);
     struct sim_client *responder = log_in_v5_as('a'), *requester = log_in_v5_as('b');
     NEED(exchange(responder, SUBSCRIBE_V5("t"), SUBACK_V5) &&
@@ -597,7 +597,7 @@ static void a_forged_response_topic_gets_no_way_back(void)
                                            {"b", "$JS.API.STREAM.DELETE.R", "$MQTT.JSA.x"},
                                            {"c", "r", ""},
                                            {"c", "r", "$MQTT.JSA.x"}};
-    char topic[32], hdr[96], text[256];
+    char topic[128], hdr[96], text[256];
     add_server("", SERVICE_ACCOUNTS);
     struct sim_client *responder = log_in_v5_as('a');
     NEED(exchange(responder, SUBSCRIBE_V5("t"), SUBACK_V5));
@@ -680,7 +680,7 @@ static void a_server_without_mqtt_keeps_the_qos_of_a_mapped_message(void)
 /* The responder is a client of another server, but the way back is on the server of the NATS requester. */
 static void a_server_without_mqtt_keeps_the_qos_of_an_imported_response(void)
 {
-    char topic[32];
+    char topic[128];
     while (count < 3)
         add_server("",
                    SERVICE_ACCOUNTS
@@ -772,6 +772,104 @@ static void a_server_without_mqtt_retries_its_copies(void)
     }
 }
 
+/* The fourth member has neither MQTT nor JetStream, and its first copy meets an election. */
+static void a_server_without_jetstream_knows_of_a_store_without_a_leader(void)
+{
+    grow_to(3);
+    add_server("", "jetstream: false\nmappings { old: t }\nleafnodes { listen: \"10.0.0.4:7422\" }\n"
+                   "cluster { name: c, listen: \"10.0.0.4:6222\", routes: [\"nats://10.0.0.1:6222\"] }");
+    remove_mqtt_block();
+    add_server("",
+               STORE("max_file: 1G, domain: one") "leafnodes { remotes: [{url: \"nats://10.0.0.4:7422\", "
+                                                  "deny_exports: \"$MQTT.>\", deny_imports: \"$MQTT.>\"}] }");
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(4, 'p', false);
+    run(10);
+    move_leader("$MQTT_msgs", 1);
+    sim_server_end(servers[1], SIM_END_KILL);
+    sim_server_run(servers[0], SECOND / 100);
+    publish(c, TO("old", 1), 'm', 1);
+    run(20);
+    CU_ASSERT(receives(log_in(0, 's', true), "m"));
+    end();
+}
+
+/* The relay waits for room when the message comes, and the hub crashes right after the acknowledgement. */
+static void a_publisher_waits_for_the_mapped_copy_in_its_own_store(void)
+{
+    char hub[sizeof config];
+    for (uint8_t qos = 1; qos <= 2; qos++) {
+        add_server("", JETSTREAM HUB "mappings { old: t }");
+        memcpy(hub, config, sizeof hub);
+        add_server("js_domain: hub", LINK);
+        run(3);
+        subscribe_and_leave(0, 's', SUBSCRIBE_T);
+        struct sim_client *c = log_in(1, 'p', false), *refused = log_in(1, 'r', false);
+        publish(c, TO("t", 1), '1', 1);
+        if (qos == 2)
+            publish(c, TO("old", 2), '3', 1);
+        limit_messages(1);
+        sim_client_put(refused, SLICE_LIT("\x32\x08\0\3old\0\1"
+                                          "2"));
+        run(3);
+        sim_client_close(refused);
+        run(3);
+        limit_messages(-1);
+        NEED(exchange(c,
+                      qos == 2 ? PUBREL
+                               : SLICE_LIT("\x32\x08\0\3old\0\1"
+                                           "3"),
+                      qos == 2 ? PUBCOMP : PUBACK));
+        sim_server_end(servers[0], SIM_END_KILL);
+        sim_server_again(servers[0], hub);
+        run(10);
+        CU_ASSERT(receives(log_in(0, 's', true), "123"));
+        end();
+    }
+}
+
+/* The PubAck is lost, and the client repeats its PUBREL after the duplicate window. */
+static void a_late_release_makes_no_second_mapped_copy(void)
+{
+    add_server("", JETSTREAM HUB "mappings { old: t }");
+    add_server("js_domain: hub", LINK);
+    run(3);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(1, 'p', false);
+    publish(c, TO("old", 2), 'm', 1);
+    struct sim_client *nats = sim_client_new(servers[0], true);
+    sim_client_send(nats, "SUB $MQTT.msgs.old 1\r\n");
+    run(1);
+    const size_t before = sim_client_received(nats).len;
+    sim_client_put(c, PUBREL);
+    for (int i = 0; i < 100000 && sim_client_received(nats).len == before; i++)
+        sim_server_run(servers[0], SECOND / 100000);
+    sim_server_end(servers[1], SIM_END_KILL);
+    run(300);
+    sim_server_again(servers[1], config);
+    run(5);
+    CU_ASSERT(exchange(log_in(1, 'p', true), PUBREL, PUBCOMP));
+    CU_ASSERT(receives(log_in(0, 's', true), "m"));
+    end();
+}
+
+/* The server crashes before it has recorded that the copy has arrived. */
+static void a_republished_copy_is_stored_once_after_a_long_outage(void)
+{
+    add_server("", JETSTREAM);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    create_republishing_source(1);
+    run(5);
+    publish(log_in(0, 'p', false), TO("in", 1), 'm', 1);
+    sim_server_run(servers[0], SECOND / 20);
+    sim_server_end(servers[0], SIM_END_KILL);
+    run(600);
+    sim_server_again(servers[0], config);
+    run(70);
+    CU_ASSERT(receives(log_in(0, 's', true), "m"));
+    end();
+}
+
 /* The relay has the reply subjects at which the other servers probe for the former sessions of its server. */
 static void a_relay_without_mqtt_does_not_hold_back_old_wills(void)
 {
@@ -793,6 +891,10 @@ static const struct unit_test tests[] = {
     UNIT_TEST(short_wildcards_get_no_greetings_of_neighbours),
     UNIT_TEST(a_mapped_copy_is_repeated_with_its_original),
     UNIT_TEST(a_server_without_mqtt_retries_its_copies),
+    UNIT_TEST(a_server_without_jetstream_knows_of_a_store_without_a_leader),
+    UNIT_TEST(a_publisher_waits_for_the_mapped_copy_in_its_own_store),
+    UNIT_TEST(a_late_release_makes_no_second_mapped_copy),
+    UNIT_TEST(a_republished_copy_is_stored_once_after_a_long_outage),
     UNIT_TEST(a_relay_without_mqtt_does_not_hold_back_old_wills),
     UNIT_TEST(a_default_domain_leaves_other_accounts_their_forwarding_queues),
     UNIT_TEST(a_server_without_mqtt_keeps_the_qos_of_a_mapped_message),

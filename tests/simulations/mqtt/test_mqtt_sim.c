@@ -1,4 +1,5 @@
 /* MQTT sessions keep the standard's guarantees (mqtt_sim.h). */
+#include "simulations/mqtt/mqtt_copies_sim.h"
 #include "simulations/mqtt/mqtt_fleet_sim.h"
 #include "simulations/mqtt/mqtt_sim.h"
 #include "simulations/mqtt/mqtt_slow_sim.h"
@@ -63,7 +64,13 @@ static void slow_subscribers_give_way_in_a_full_store(void)
         CU_ASSERT_PTR_NULL(mqtt_slow_sim(seeds[i], NULL));
 }
 
+static void responses_and_mapped_messages_arrive_in_every_setup(void)
+{
+    CU_ASSERT_EQUAL(sim_seeds_run(MQTT_COPIES_SETUPS, mqtt_copies_sim), 0);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(responses_and_mapped_messages_arrive_in_every_setup),
     UNIT_TEST(slow_subscribers_give_way_in_a_full_store),
     UNIT_TEST(test_histories),
     UNIT_TEST(fleets_work_on_every_topology),

@@ -1,10 +1,11 @@
-/* forward_private.h: hosted_forward.c follows other streams, and forward_topics.c knows the subjects and
- * headers that their messages get here.
+/* forward_private.h: hosted_forward.c follows other streams, forward_topics.c knows the subjects and
+ * headers that their messages get here, and forward_responses.c admits the responses among them.
  *
  * Owner thread: the stream's loop, online. After an allocation failure a buffer has `failed` set. */
 #ifndef JETSTREAM_NODE_FORWARD_PRIVATE_H
 #define JETSTREAM_NODE_FORWARD_PRIVATE_H
 
+#include "delivery/import_stored.h"
 #include "delivery/mqtt_forward.h"
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/node/hosted/hosted_mqtt.h"
@@ -23,6 +24,17 @@ void hosted_forward_free(struct hosted_forwarder *);
 bool hosted_forward_take(struct hosted_forwarder *, const struct internal_msg *, int64_t now, bool *taken);
 /* Call it after each turn of the queues. Returns when it is due again, or STORE_TIME_NONE. */
 int64_t hosted_forward_turn(struct hosted_forwarder *, bool wants_have_changed, int64_t now);
+/* Does what forward_responses_key does. */
+bool hosted_forward_reply_key(struct hosted_forwarder *, slice target, uint8_t key[SEALED_KEY]);
+
+/* A message that a source has delivered. */
+struct forward_message {
+    struct account *from; /* NULL: the source is a domain */
+    slice target;         /* of the source */
+    const uint8_t *key;   /* with which this stream seals the source's Response Topics, or NULL */
+    slice subject, hdr, data;
+    int64_t stored_at; /* by the wall clock of the source */
+};
 
 /* ==== hosted_mqtt.c: a Go server or an earlier release neither follows nor heeds a marker. */
 
@@ -32,6 +44,35 @@ bool hosted_forward_is_supported(const struct hosted_stream *);
  */
 bool hosted_forward_has_older_server(const struct hosted_stream *);
 
+/* ==== forward_responses.c. `term` is that of the queues, for which the state is loaded from the facts. */
+
+/* It starts as {.deadlines.seed = random}. */
+struct forward_responses {
+    uint64_t term;
+    struct table deadlines;
+    bool has_secret;
+    uint8_t secret[SEALED_KEY];
+};
+
+/* Writes the key for the account with this target. The first call records a secret, and returns false if
+ * that fails. */
+bool forward_responses_key(struct forward_responses *, struct hosted_stream *, uint64_t term, slice target,
+                           uint8_t out[SEALED_KEY]);
+
+enum forward_response { FORWARD_NO_RESPONSE, FORWARD_LATE_RESPONSE, FORWARD_RESPONSE_PASSES };
+/* Judges a message, and moves the deadline for the next response. A repeated call has the same result. The
+ * slices of *reply lie in `room`, which the caller frees. */
+enum forward_response forward_responses_take(struct forward_responses *, struct hosted_stream *,
+                                             uint64_t term, const struct forward_message *,
+                                             struct byte_buf *room, struct sealed_reply *reply);
+
+/* Returns the time up to which the messages of a source have been taken, or INT64_MAX if it is gone. */
+typedef int64_t forward_time_fn(void *ctx, slice target);
+/* Forgets the deadlines that have passed. */
+void forward_responses_sweep(struct forward_responses *, struct hosted_stream *, uint64_t term,
+                             forward_time_fn *, void *ctx);
+void forward_responses_free(struct forward_responses *);
+
 /* ==== forward_topics.c */
 
 /* Appends the filters of a forwarding queue: for what this account gets from the account `from`, or from a
@@ -39,18 +80,24 @@ bool hosted_forward_has_older_server(const struct hosted_stream *);
 void forward_write_filters(const struct hosted_stream *, const struct account *from,
                            const struct table *wants, struct byte_buf *out);
 
-enum forward_way { FORWARD_DOMAIN, FORWARD_STREAM_IMPORT, FORWARD_SERVICE_IMPORT };
+/* A singleton's response gets the message ID of its reply subject. */
+enum forward_way {
+    FORWARD_DOMAIN,
+    FORWARD_STREAM_IMPORT,
+    FORWARD_SERVICE_IMPORT,
+    FORWARD_SINGLETON_RESPONSE,
+};
 
-/* Appends the copies that this stream is to store of a message on the stored subject `subject`. Each is a
- * byte of enum forward_way, its stored subject, and the Response Topic that a service import gives it, which
- * may be empty. Both follow a varint length. */
-void forward_list_copies(struct hosted_stream *, const struct account *from, slice subject, slice hdr,
-                         struct byte_buf *out);
+/* Appends the copies that this stream is to store of a message. Each is a byte of enum forward_way, its
+ * stored subject, and the Response Topic that a service import gives it, which may be empty. Both follow a
+ * varint length. `response` is NULL unless the message is a response that passes. */
+void forward_list_copies(struct hosted_stream *, const struct forward_message *,
+                         const struct sealed_reply *response, int64_t now, struct byte_buf *out);
 
-/* Appends the headers of a copy that comes from this target (delivery/mqtt_forward.h). Only the first copy of
- * a message keeps its ID. Returns false if the message has made too many hops. */
-bool forward_write_headers(slice hdr, slice from, enum forward_way, bool keeps_id, slice reply,
-                           struct byte_buf *out);
+/* Appends the headers of a copy of the message, in which `hdr` takes the place of its own. Only the first
+ * copy of a message keeps its ID. Returns false if the message has made too many hops. */
+bool forward_write_headers(const struct forward_message *, slice hdr, enum forward_way, bool keeps_id,
+                           slice reply, struct byte_buf *out);
 
 /* Writes the hash of the server's domain, or of its site. */
 void forward_own_hash(const struct js_node_options *, char out[MQTT_NAME_HASH]);

@@ -1,7 +1,6 @@
 /* Takes a stored MQTT message along the way that its live copy takes: through imports and mappings. */
 #include "account/share.h"
 #include "base/must.h"
-#include "delivery/import_stored.h"
 #include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_edge.h"
 #include "interest/transform.h"
@@ -13,6 +12,7 @@
 
 #include <midge/headers.h>
 #include <midge/subject.h>
+#include <stdio.h>
 
 /* ---- filters ---- */
 
@@ -41,6 +41,25 @@ static void add_pattern(struct filters *f, slice pattern)
     put_filter(&f->text, filter);
 }
 
+static bool imports_service(const struct share *importer, const struct account *exporter)
+{
+    for (size_t i = 0; importer != NULL && i < importer->service_count; i++) {
+        if (importer->services[i].exporter->account == exporter)
+            return true;
+    }
+    return false;
+}
+
+/* Adds the account's sealed reply subjects, and the topics of their notes (delivery/import_stored.h). */
+static void add_responses(struct filters *f, const struct account *a)
+{
+    char hash[MQTT_NAME_HASH], note[sizeof "$_R_.*.*..*" + MQTT_NAME_HASH];
+    hash_name8(a->name, hash);
+    snprintf(note, sizeof note, "$_R_.*.*.%.8s.*", hash);
+    put_filter(&f->text, slice_str(note));
+    put_filter(&f->text, slice_str(note + 1));
+}
+
 static void add_imports(struct filters *f, const struct account *to, const struct account *from)
 {
     const struct share *own = account_share(to), *other = account_share(from);
@@ -52,6 +71,8 @@ static void add_imports(struct filters *f, const struct account *to, const struc
         if (other->services[i].exporter->account == to)
             add_pattern(f, other->services[i].local);
     }
+    if (imports_service(own, from) || imports_service(other, to))
+        add_responses(f, to);
 }
 
 static void add_wants(struct filters *f, const struct account *a, const struct table *wants)
@@ -92,10 +113,9 @@ struct copies {
     struct delivery *delivery;
     const struct share *share; /* of the account that gets them */
     struct byte_buf *out;
-    /* For a request that crosses a service import: that import, and the Response Topic before it. */
-    const struct service_import *import;
-    slice response_topic;
-    bool is_imported;
+    /* For a message that crosses a service import. It has no Response Topic if `reply.topic` is empty. */
+    struct stored_request request;
+    int64_t wall;
 };
 
 /* Adds a copy on this live subject, unless it has one. */
@@ -113,12 +133,15 @@ static void add_copy(const struct copies *c, enum forward_way way, slice topic)
     buf_uv(c->out, sizeof QUEUES_TOPICS - 1 + topic.len);
     buf_slice(c->out, SLICE_LIT(QUEUES_TOPICS));
     buf_slice(c->out, topic);
-    char text[IMPORT_WAY_BACK_MAX];
-    const slice reply = c->response_topic.len > 0
-                            ? import_way_back(c->delivery, c->import, c->response_topic, c->is_imported, text)
-                            : SLICE_EMPTY;
+    struct byte_buf reply = {0};
+    struct stored_request q = c->request;
+    q.reply.deadline = q.reply.threshold < INT64_MAX - c->wall ? c->wall + q.reply.threshold : INT64_MAX;
+    if (q.reply.topic.len > 0)
+        import_reply_for_stored(c->delivery, &q, &reply);
     buf_uv(c->out, reply.len);
-    buf_slice(c->out, reply);
+    buf_slice(c->out, buf_view(&reply));
+    c->out->failed |= reply.failed;
+    buf_free(&reply);
 }
 
 static slice mapped(const struct copies *c, slice subject)
@@ -166,18 +189,44 @@ static void add_imported(const struct copies *c, const struct import *im, slice 
     free(text.ptr);
 }
 
+/* Returns `c` for a message that crosses a service import, with the terms for the responses to it. */
+static struct copies as_request(const struct copies *c, const struct forward_message *m,
+                                struct sealed_reply terms, const struct share_export *export)
+{
+    struct copies request = *c;
+    slice unused;
+    terms.topic = SLICE_EMPTY;
+    if (!codec_headers_get(m->hdr, SLICE_LIT(MQTT_UNVOUCHED), &unused))
+        codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-Reply"), &terms.topic);
+    request.request =
+        (struct stored_request){.responder = c->share->account,
+                                .requestor = m->from,
+                                .reply = terms,
+                                .export = export,
+                                .key = m->key,
+                                .is_imported = codec_headers_get(m->hdr, SLICE_LIT(MQTT_IMPORTED), &unused)};
+    return request;
+}
+
+/* A response may have a Response Topic too, which leads through the same import. */
+static void add_response(const struct copies *c, const struct forward_message *m, struct sealed_reply reply)
+{
+    reply.is_reversed = !reply.is_reversed;
+    const struct copies response = as_request(c, m, reply, NULL);
+    add_mapped(&response,
+               reply.response == SHARE_SINGLETON ? FORWARD_SINGLETON_RESPONSE : FORWARD_SERVICE_IMPORT,
+               reply.topic);
+}
+
 /* As for live messages, only a service import takes what an import has brought, and only if that was a
  * service import too. */
-static void add_imports_of(const struct copies *c, const struct account *from, slice stored, slice hdr)
+static void add_imports_of(const struct copies *c, const struct forward_message *m)
 {
+    const struct account *from = m->from;
     const struct share *own = c->share, *other = account_share(from);
-    const slice topic = mqtt_stored_topic(stored);
-    struct copies request = *c;
-    slice came = SLICE_EMPTY, unused;
-    codec_headers_get(hdr, SLICE_LIT(MQTT_IMPORTED), &came);
-    request.is_imported = came.len > 0;
-    if (!codec_headers_get(hdr, SLICE_LIT(MQTT_UNVOUCHED), &unused))
-        codec_headers_get(hdr, SLICE_LIT("Nmqtt-Reply"), &request.response_topic);
+    const slice stored = m->subject, topic = mqtt_stored_topic(stored);
+    slice came = SLICE_EMPTY;
+    codec_headers_get(m->hdr, SLICE_LIT(MQTT_IMPORTED), &came);
     for (size_t i = 0; own != NULL && came.len == 0 && i < own->stream_count; i++) {
         const struct stream_import *s = own->streams[i].import;
         const struct import im = {FORWARD_STREAM_IMPORT, s->subject, s->local, s->transform, s->same};
@@ -192,38 +241,53 @@ static void add_imports_of(const struct copies *c, const struct account *from, s
         const struct import im = {FORWARD_SERVICE_IMPORT, s->local, s->subject, s->transform, s->same};
         if (s->exporter->account != own->account)
             continue;
-        request.import = s;
+        const struct sealed_reply terms = {
+            .threshold = s->export->threshold, .response = s->export->response, .granted = s->subject};
+        const struct copies request = as_request(c, m, terms, s->export);
         add_imported(&request, &im, topic);
         add_imported(&request, &im, stored);
     }
 }
 
-void forward_list_copies(struct hosted_stream *h, const struct account *from, slice subject, slice hdr,
-                         struct byte_buf *out)
+void forward_list_copies(struct hosted_stream *h, const struct forward_message *m,
+                         const struct sealed_reply *response, int64_t now, struct byte_buf *out)
 {
-    const struct copies c = {.delivery = h->shard->delivery, .share = account_share(h->account), .out = out};
-    if (!codec_subject_is_literal(mqtt_stored_topic(subject)))
+    const struct copies c = {.delivery = h->shard->delivery,
+                             .share = account_share(h->account),
+                             .out = out,
+                             .wall = stream_wall(h->engine, now)};
+    if (!codec_subject_is_literal(mqtt_stored_topic(m->subject)))
         return;
-    if (from == NULL)
-        add_mapped(&c, FORWARD_DOMAIN, mqtt_stored_topic(subject));
+    if (response != NULL && c.share != NULL)
+        add_response(&c, m, *response);
+    if (m->from == NULL)
+        add_mapped(&c, FORWARD_DOMAIN, mqtt_stored_topic(m->subject));
     else
-        add_imports_of(&c, from, subject, hdr);
+        add_imports_of(&c, m);
 }
 
 /* ---- headers ---- */
 
 /* The names of accounts hold only within a domain, and a message that has changed its account is new to every
  * domain. So a hop drops the places of the other kind. */
-bool forward_write_headers(slice hdr, slice from, enum forward_way way, bool keeps_id, slice reply,
-                           struct byte_buf *out)
+bool forward_write_headers(const struct forward_message *m, slice hdr, enum forward_way way, bool keeps_id,
+                           slice reply, struct byte_buf *out)
 {
+    const bool is_singleton = way == FORWARD_SINGLETON_RESPONSE,
+               is_service = is_singleton || way == FORWARD_SERVICE_IMPORT;
+    const slice from = m->target;
     slice via = SLICE_EMPTY;
     codec_headers_get(hdr, SLICE_LIT(QUEUES_VIA), &via);
     const uint8_t hops = via.len > 0 && via.ptr[0] > '0' ? via.ptr[0] : '0';
     if (hops >= '9')
         return false;
     mqtt_put_copy_lines(
-        hdr, (keeps_id ? MQTT_KEEPS_ID : 0u) | (way != FORWARD_SERVICE_IMPORT ? MQTT_KEEPS_REPLY : 0u), out);
+        hdr, (keeps_id && !is_singleton ? MQTT_KEEPS_ID : 0u) | (!is_service ? MQTT_KEEPS_REPLY : 0u), out);
+    if (is_singleton) {
+        buf_slice(out, SLICE_LIT("Nats-Msg-Id:" SEALED_ID_PREFIX));
+        buf_slice(out, slice_first(import_sealed_token(mqtt_stored_topic(m->subject)), SEALED_ID));
+        buf_slice(out, SLICE_LIT("\r\n"));
+    }
     if (reply.len > 0) {
         buf_slice(out, SLICE_LIT("Nmqtt-Reply:"));
         buf_slice(out, reply);
@@ -235,9 +299,9 @@ bool forward_write_headers(slice hdr, slice from, enum forward_way way, bool kee
         buf_slice(out, slice_from(via, 1));
     buf_u8(out, ' ');
     buf_slice(out, from);
-    buf_slice(out, way == FORWARD_STREAM_IMPORT    ? SLICE_LIT("\r\n" MQTT_IMPORTED ":stream")
-                   : way == FORWARD_SERVICE_IMPORT ? SLICE_LIT("\r\n" MQTT_IMPORTED ":service")
-                                                   : SLICE_EMPTY);
+    buf_slice(out, way == FORWARD_STREAM_IMPORT ? SLICE_LIT("\r\n" MQTT_IMPORTED ":stream")
+                   : is_service                 ? SLICE_LIT("\r\n" MQTT_IMPORTED ":service")
+                                                : SLICE_EMPTY);
     buf_slice(out, SLICE_LIT("\r\n\r\n"));
     return true;
 }
@@ -256,7 +320,7 @@ static bool write_republished(struct hosted_stream *h, const struct stream_messa
     const struct js_outgoing out = {
         .to = m->subject, .reply = m->reply, .hdr = buf_view(&hdr), .data = m->data};
     const struct message copy = {.subject = out.to, .reply = out.reply, .hdr = out.hdr, .data = out.data};
-    const bool is_taken = !hdr.failed && (mqtt_relay_write(h->shard->delivery, h->account, &copy) ||
+    const bool is_taken = !hdr.failed && (mqtt_relay_write(h->shard->delivery, h->account, &copy, NULL) ||
                                           js_shard_send(h->shard, h->account, &out) == DELIVERY_YES);
     buf_free(&hdr);
     return is_taken;

@@ -10,6 +10,7 @@
  *
  *   hosted_mqtt.c        the queues of the sessions       hosted_capture.c  captured messages
  *   hosted_forward.c     other domains and accounts       forward_topics.c  their subjects here
+ *   forward_responses.c  the responses among those
  *
  * Owner thread: the stream's loop, unless a comment names another.
  *

@@ -1,5 +1,5 @@
 /* Lets the leader of $MQTT_msgs follow its *sources*: the $MQTT_msgs of each neighbouring domain, and of each
- * account whose messages reach this one through an import.
+ * account whose messages or responses reach this one through an import.
  *
  * The leader opens a forwarding queue in each source (mqtt_queues/wire.h), stores what that delivers, and
  * acknowledges it once it is durable here. The queue's position is the only stored state. So a new leader can
@@ -23,6 +23,7 @@
 #include "delivery/stamp.h"
 
 #include <midge/ack.h>
+#include <sodium.h>
 #include <stdio.h>
 
 #define POLL        (2 * NS_PER_SECOND)
@@ -59,7 +60,9 @@ struct source {
     uint64_t settles_at;       /* the sequence of this stream that makes `settling` durable */
     uint64_t filters;          /* the hash of those that were last requested */
     struct mqtt_bridge bridge; /* The way to a hub of this cluster. Other sources have none. */
-    bool is_busy, is_imported;
+    int64_t taken_at;          /* when the source stored the last message that was taken */
+    bool is_busy, is_imported, has_key;
+    uint8_t key[SEALED_KEY]; /* seals the Response Topics of that account */
     char target[MQTT_TARGET], inbox[INBOX + 1];
 };
 
@@ -72,6 +75,8 @@ struct hosted_forwarder {
     /* For the domains: the deliveries, the replies, MQTT_HELLO and the neighbours' greetings. */
     struct sub *subs[4];
     struct table sites;
+    struct table presence; /* the marker MQTT_TARGET_REPLICA, which outlasts the terms */
+    struct forward_responses responses;
     uint64_t term;       /* of the queues; 0: this server does not serve them */
     uint64_t generation; /* of the accounts whose imports `sources` has */
     size_t domains;      /* among the sources */
@@ -112,10 +117,17 @@ static void warn(const struct hosted_forwarder *f, const char *what, const char 
 
 /* ---- requests to a source ---- */
 
-static void put_label(char out[QUEUE_LABEL_MAX], const struct source *s, const char hash[MQTT_NAME_HASH],
+static void put_label(char out[QUEUE_LABEL_MAX], enum mqtt_target target, const char hash[MQTT_NAME_HASH],
                       const char *kind, slice name)
 {
-    snprintf(out, QUEUE_LABEL_MAX, "%c%.8s %s %.*s", s->target[0], hash, kind, LOG_SLICE(name));
+    snprintf(out, QUEUE_LABEL_MAX, "%c%.8s %s %.*s", target, hash, kind, LOG_SLICE(name));
+}
+
+static void put_account_label(char out[QUEUE_LABEL_MAX], const struct account *a)
+{
+    char hash[MQTT_NAME_HASH];
+    hash_name8(a->name, hash);
+    put_label(out, MQTT_TARGET_ACCOUNT, hash, "account", a->name);
 }
 
 /* The name of the queue is the hash of its label. */
@@ -123,16 +135,14 @@ static slice write_label(const struct hosted_forwarder *f, const struct source *
                          char name[QUEUE_NAME])
 {
     const struct js_node_options *o = &f->stream->shard->node->options;
-    char account[MQTT_NAME_HASH];
-    hash_name8(f->stream->account->name, account);
     if (s->account != NULL)
-        put_label(out, s, account, "account", f->stream->account->name);
+        put_account_label(out, f->stream->account);
     else if (s->bridge.name[0] != '\0' && may_be_site(f))
-        put_label(out, s, s->bridge.site, "cluster", slice_str(s->bridge.cluster));
+        put_label(out, MQTT_TARGET_DOMAIN, s->bridge.site, "cluster", slice_str(s->bridge.cluster));
     else if (o->mqtt_site)
-        put_label(out, s, f->domain, "server", o->server);
+        put_label(out, MQTT_TARGET_DOMAIN, f->domain, "server", o->server);
     else
-        put_label(out, s, f->domain, "domain", o->domain);
+        put_label(out, MQTT_TARGET_DOMAIN, f->domain, "domain", o->domain);
     hash_name8(slice_str(out), name);
     return slice_str(out);
 }
@@ -330,14 +340,31 @@ static void add_hubs(struct hosted_forwarder *f)
         add_domain(f, slice_make(hub, sizeof hub));
 }
 
-static void add_account(struct hosted_forwarder *f, struct account *a)
+/* `is_sweeping` says that keep_if_imported follows. */
+static void add_account(struct hosted_forwarder *f, struct account *a, bool is_sweeping)
 {
     char target[MQTT_TARGET] = {MQTT_TARGET_ACCOUNT};
     hash_name8(a->name, target + 1);
     struct source *s =
         a->system || a == f->stream->account ? NULL : add_source(f, slice_make(target, sizeof target), a);
     if (s != NULL)
-        s->is_imported = s->account == a;
+        s->is_imported = is_sweeping && s->account == a;
+}
+
+/* The exporter of a service has stored responses only if it follows this stream for the requests. */
+static void add_responders(struct hosted_forwarder *f, bool is_sweeping)
+{
+    const struct share *own = account_share(f->stream->account);
+    char label[QUEUE_LABEL_MAX], name[QUEUE_NAME];
+    for (size_t i = 0; own != NULL && i < own->service_count; i++) {
+        struct account *a = own->services[i].exporter->account;
+        if (a->system)
+            continue;
+        put_account_label(label, a);
+        hash_name8(slice_str(label), name);
+        if (queues_have_follower(f->queues, slice_make(name, sizeof name)))
+            add_account(f, a, is_sweeping);
+    }
 }
 
 static void free_source(struct hosted_forwarder *f, struct source *s)
@@ -385,15 +412,16 @@ static void find_imports(struct hosted_forwarder *f, const struct accounts *all)
     const struct share *own = account_share(f->stream->account);
     struct account *a;
     for (size_t i = 0; own != NULL && i < own->stream_count; i++)
-        add_account(f, own->streams[i].import->exporter);
+        add_account(f, own->streams[i].import->exporter, true);
     for (size_t i = 0; own != NULL && own->service_export_count > 0 && (a = accounts_at(all, i)) != NULL;
          i++) {
         const struct share *other = account_share(a);
         for (size_t k = 0; other != NULL && k < other->service_count; k++) {
             if (other->services[k].exporter->account == f->stream->account)
-                add_account(f, a);
+                add_account(f, a, true);
         }
     }
+    add_responders(f, true);
     table_sweep(&f->sources, keep_if_imported, f);
     f->generation = accounts_generation(all);
     f->filters_are_due = true;
@@ -473,6 +501,15 @@ static uint64_t number_after(slice reply, const char *key)
     return n;
 }
 
+static void take_key(struct source *s, slice reply)
+{
+    const slice name = SLICE_LIT("\"key\":\"");
+    const uint8_t *at = memmem(reply.ptr, reply.len, name.ptr, name.len);
+    const slice hex = at != NULL ? slice_from(reply, (size_t)(at - reply.ptr) + name.len) : SLICE_EMPTY;
+    s->has_key = hex.len > 2 * sizeof s->key && sodium_hex2bin(s->key, sizeof s->key, (const char *)hex.ptr,
+                                                               2 * sizeof s->key, NULL, NULL, NULL) == 0;
+}
+
 static void on_reply(struct hosted_forwarder *f, struct source *s, slice reply)
 {
     const uint64_t ticket = number_after(reply, "\"ticket\":"), refused = number_after(reply, "\"seq\":");
@@ -487,6 +524,7 @@ static void on_reply(struct hosted_forwarder *f, struct source *s, slice reply)
     if (refused < s->taken || memmem(reply.ptr, reply.len, created.ptr, created.len) != NULL)
         s->taken = s->copies_taken = 0; /* The source's sequences have begun again. */
     set_ticket(f, s, ticket);
+    take_key(s, reply);
     if (s->account == NULL)
         mark(f, MQTT_TARGET_FOLLOWED, s->target + 1, SLICE_EMPTY);
 }
@@ -502,12 +540,12 @@ static void pass_on(struct hosted_stream *h, const struct stream_message *m)
 
 /* The reply subject of `m` is the Response Topic that the copy gets, if it crosses a service import. */
 static enum queues_verdict store_copy(struct hosted_forwarder *f, const struct source *s,
-                                      enum forward_way way, struct stream_message m, int64_t now)
+                                      const struct forward_message *original, enum forward_way way,
+                                      struct stream_message m, int64_t now)
 {
     struct byte_buf hdr = {0};
     struct js_failure why = {.text = "it has passed too many domains and accounts"};
-    const bool may_go_on =
-        forward_write_headers(m.hdr, s->item.key, way, s->copies_taken == 0, m.reply, &hdr);
+    const bool may_go_on = forward_write_headers(original, m.hdr, way, s->copies_taken == 0, m.reply, &hdr);
     m.reply = SLICE_EMPTY;
     m.hdr = buf_view(&hdr);
     const enum queues_verdict v = hdr.failed  ? QUEUES_NO_ROOM
@@ -525,29 +563,50 @@ static enum queues_verdict store_copy(struct hosted_forwarder *f, const struct s
 
 /* A queue is one more way into the account. It does not know the login of a domain's leaf connection. */
 static enum queues_verdict store_stamped_copy(struct hosted_forwarder *f, const struct source *s,
-                                              enum forward_way way, struct stream_message m, slice before,
-                                              int64_t now)
+                                              const struct forward_message *original, enum forward_way way,
+                                              struct stream_message m, int64_t now)
 {
     const struct share *share = account_share(f->stream->account);
     struct message copy = {.subject = m.subject, .hdr = m.hdr};
     struct stamped room;
     if (!stamp_is_on(share))
-        return store_copy(f, s, way, m, now);
+        return store_copy(f, s, original, way, m, now);
     const struct message *stamped =
-        s->account != NULL ? stamp_imported(share, &copy, account_share(s->account), before, &room)
+        s->account != NULL ? stamp_imported(share, &copy, account_share(s->account), original->subject, &room)
                            : stamp_removed(&copy, &room);
     m.hdr = stamped != NULL ? stamped->hdr : SLICE_EMPTY;
-    const enum queues_verdict v = stamped != NULL ? store_copy(f, s, way, m, now) : QUEUES_NO_ROOM;
+    const enum queues_verdict v = stamped != NULL ? store_copy(f, s, original, way, m, now) : QUEUES_NO_ROOM;
     stamp_release(&room);
     return v;
 }
 
+static void list_copies(struct hosted_forwarder *f, const struct forward_message *m, int64_t now,
+                        struct byte_buf *list)
+{
+    struct byte_buf room = {0};
+    struct sealed_reply reply;
+    const enum forward_response r =
+        forward_responses_take(&f->responses, f->stream, f->term, m, &room, &reply);
+    if (r == FORWARD_LATE_RESPONSE)
+        warn(f, "is dropped", "it is a response that has come after the export's response_threshold");
+    forward_list_copies(f->stream, m, r == FORWARD_RESPONSE_PASSES ? &reply : NULL, now, list);
+    list->failed |= room.failed;
+    buf_free(&room);
+}
+
 /* Returns QUEUES_STORED when no copy of the message is left to store. */
 static enum queues_verdict store_copies(struct hosted_forwarder *f, struct source *s,
-                                        const struct internal_msg *l, int64_t now)
+                                        const struct internal_msg *l, int64_t stored_at, int64_t now)
 {
+    const struct forward_message original = {.from = s->account,
+                                             .target = s->item.key,
+                                             .key = s->has_key ? s->key : NULL,
+                                             .subject = l->shown,
+                                             .hdr = l->hdr,
+                                             .data = l->data,
+                                             .stored_at = stored_at};
     struct byte_buf list = {0};
-    forward_list_copies(f->stream, s->account, l->shown, l->hdr, &list);
+    list_copies(f, &original, now, &list);
     enum queues_verdict v = list.failed ? QUEUES_NO_ROOM : QUEUES_STORED;
     struct byte_reader r = byte_reader_of(buf_view(&list));
     for (uint32_t i = 0; v == QUEUES_STORED && reader_left(&r) > 0; i++) {
@@ -556,7 +615,7 @@ static enum queues_verdict store_copies(struct hosted_forwarder *f, struct sourc
         const struct stream_message m = {subject, reply, l->hdr, l->data};
         if (i < s->copies_taken)
             continue;
-        v = store_stamped_copy(f, s, way, m, l->shown, now);
+        v = store_stamped_copy(f, s, &original, way, m, now);
         v = v == QUEUES_NEVER || v == QUEUES_KNOWN ? QUEUES_STORED : v;
         s->copies_taken += v == QUEUES_STORED;
     }
@@ -582,12 +641,14 @@ static bool on_delivery(struct hosted_forwarder *f, struct source *s, const stru
     const bool is_withheld = placeholder_read(
         &(struct message){.subject = l->subject, .shown = l->shown, .hdr = l->hdr, .data = l->data}, &size);
     if (ack->stream_seq > s->taken) {
-        const enum queues_verdict v = is_withheld ? QUEUES_STORED : store_copies(f, s, l, now);
+        const enum queues_verdict v =
+            is_withheld ? QUEUES_STORED : store_copies(f, s, l, ack->timestamp, now);
         if (v == QUEUES_NO_ROOM)
             set_ticket(f, s, 0); /* The next poll asks for the message again. */
         if (v != QUEUES_STORED)
             return v != QUEUES_LATER;
         s->taken = ack->stream_seq;
+        s->taken_at = ack->timestamp;
         s->copies_taken = 0;
     }
     s->read = (struct progress){ack->stream_seq, {ack->consumer_seq, s->read.received.bytes + size}};
@@ -699,6 +760,17 @@ static void poll_sources(struct hosted_forwarder *f, int64_t now)
                                         .after = h->account});
 }
 
+static int64_t taken_at(void *forwarder, slice target)
+{
+    const struct source *s = table_get(&((struct hosted_forwarder *)forwarder)->sources, target);
+    return s != NULL ? s->taken_at : INT64_MAX;
+}
+
+bool hosted_forward_reply_key(struct hosted_forwarder *f, slice target, uint8_t key[SEALED_KEY])
+{
+    return forward_responses_key(&f->responses, f->stream, queues_term(f->queues), target, key);
+}
+
 /* What was proposed in the last term may be lost, so the sources send it again. */
 static void end_term(struct hosted_forwarder *f)
 {
@@ -713,6 +785,10 @@ int64_t hosted_forward_turn(struct hosted_forwarder *f, bool wants_have_changed,
 {
     struct hosted_stream *h = f->stream;
     const uint64_t term = queues_term(f->queues);
+    char room[MQTT_MARKER_MAX];
+    if (f->presence.count == 0 && h->shard->node->options.clustering.on)
+        (void)mqtt_want(&f->presence, h->account, &h->shard->loop->reader,
+                        mqtt_marker(MQTT_TARGET_REPLICA, MQTT_NO_HASH, SLICE_EMPTY, room));
     if (term != f->term && f->term != 0)
         end_term(f);
     if (term == 0 && !hosted_stream_leads(h) && f->markers.count > 0)
@@ -723,11 +799,16 @@ int64_t hosted_forward_turn(struct hosted_forwarder *f, bool wants_have_changed,
     const bool is_new = f->term == 0;
     f->term = term;
     f->known_at = is_new ? 1 : now + KNOWN_AFTER;
-    if (now >= f->poll_at)
+    const bool polls = now >= f->poll_at, has_new_followers = queues_followers_have_changed(f->queues);
+    if (polls)
         poll_sources(f, now);
     if (is_new || f->generation != accounts_generation(all))
         find_imports(f, all);
-    if (queues_followers_have_changed(f->queues) || is_new || f->markers_are_due)
+    else if (has_new_followers)
+        add_responders(f, false);
+    if (polls)
+        forward_responses_sweep(&f->responses, f->stream, term, taken_at, f);
+    if (has_new_followers || is_new || f->markers_are_due)
         renew_markers(f);
     if (f->filters_are_due || wants_have_changed) {
         EACH_SOURCE(f, s)
@@ -758,6 +839,7 @@ struct hosted_forwarder *hosted_forward_new(struct hosted_stream *h, struct queu
                                    .sources = {.seed = seed},
                                    .tickets = {.seed = seed},
                                    .sites = {.seed = seed},
+                                   .responses = {.deadlines.seed = seed},
                                    .markers = {.seed = seed}};
     forward_own_hash(&h->shard->node->options, f->domain);
     new_inbox(f, f->inbox);
@@ -769,6 +851,8 @@ void hosted_forward_free(struct hosted_forwarder *f)
     if (f == NULL)
         return;
     end_term(f);
+    forward_responses_free(&f->responses);
+    mqtt_wants_expire(&f->presence, f->stream->account, &f->stream->shard->loop->reader, INT64_MAX);
     mqtt_wants_expire(&f->markers, f->stream->account, &f->stream->shard->loop->reader, INT64_MAX);
     free(f);
 }

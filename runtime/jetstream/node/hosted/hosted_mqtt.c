@@ -273,6 +273,12 @@ static bool captures(void *ctx, slice subject)
                             : catalog_find_captor(catalog, h->account->name, subject, &unused) != 0;
 }
 
+static bool reply_key(void *ctx, slice target, uint8_t key[QUEUES_REPLY_KEY])
+{
+    static_assert((int)QUEUES_REPLY_KEY == (int)SEALED_KEY);
+    return hosted_forward_reply_key(((struct hosted_stream *)ctx)->queues->forwarder, target, key);
+}
+
 /* ---- the interest of an edge server ---- */
 
 /* On an edge server, registers or renews interest in a subject, so that the hub sends its messages. */
@@ -339,7 +345,8 @@ void hosted_queues_open(struct hosted_stream *h)
     const struct queues_sink sink = {h,           reply,          deliver,
                                      room,        smallest_share, is_supported,
                                      may_forward, older_server,   register_filter_interest,
-                                     count_drop,  warn,           captures};
+                                     count_drop,  warn,           captures,
+                                     reply_key};
     uint64_t seed;
     char hash[MQTT_NAME_HASH];
     forward_own_hash(&h->shard->node->options, hash);

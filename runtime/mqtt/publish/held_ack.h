@@ -1,0 +1,23 @@
+/* held_ack.h: holds back the PubAck of a leaf node's write until the relay has stored its mapped copy.
+ *
+ * Both writes reply to this server, which then passes the stream's reply on. An error for the write
+ * itself is passed on at once. If the copy fails, or a reply is missing for js_api_timeout, the publisher
+ * gets none. It repeats its write, and the copy's message ID keeps that from storing the copy twice.
+ *
+ * Owner thread: the loop of the leaf connection. Tests: test_mqtt_forwarding, test_mqtt_sim */
+#ifndef MQTT_HELD_ACK_H
+#define MQTT_HELD_ACK_H
+
+#include "delivery/mqtt_edge.h"
+#include "mqtt/core/core.h"
+
+struct held_ack;
+
+/* Sets held->instead, and points *confirmation at the copy's reply subject, which lies in `room`. Returns
+ * NULL on allocation failure, and after the loop has stopped. The result frees itself. */
+struct held_ack *mqtt_hold_ack(struct mqtt_account *, struct net_loop *, struct mqtt_held_ack *held,
+                               char room[MQTT_REPLY_MAX], slice *confirmation);
+/* Frees it at once, because the copy is not written. */
+void mqtt_held_ack_free(struct held_ack *);
+
+#endif
