@@ -4,14 +4,13 @@
 
 /* ---- offers ---- */
 
-/* Returns the subscription by which a server on this side of the leaf links offers the group's bridge, or
- * NULL. */
+/* Returns the subscription by which a server offers the group's bridge, or NULL. A leaf connection
+ * accepts an offer only from a part of this side's JetStream. */
 static const struct sub *offer_of(const struct sublist_group *g, slice subject)
 {
     for (uint32_t i = 0; g->queue.len >= MQTT_BRIDGE_NAME + MQTT_NAME_HASH && i < g->count; i++) {
         const struct sub *s = g->members[i];
-        if (delivery_kind(s) >= DELIVERY_SERVICE && !delivery_is_beyond_leaf(s) &&
-            slice_eq(sub_subject(s), subject))
+        if (delivery_kind(s) >= DELIVERY_SERVICE && slice_eq(sub_subject(s), subject))
             return s;
     }
     return NULL;
@@ -120,7 +119,7 @@ slice mqtt_bridge_unwrap(slice subject, enum mqtt_bridge_way way, char out[MQTT_
     return codec_out_slice(&text);
 }
 
-/* The last token of a follower's reply subject is the target that it follows. */
+/* The last token of a follower's reply subject is the target that it follows, which may be an alias. */
 slice mqtt_followed_domain(slice subject, slice reply)
 {
     const slice address = SLICE_LIT("$MQTT.queues.");
@@ -128,7 +127,8 @@ slice mqtt_followed_domain(slice subject, slice reply)
         return SLICE_EMPTY;
     const slice hash = slice_first(slice_from(subject, address.len), MQTT_NAME_HASH),
                 last = slice_from(reply, reply.len - MQTT_TARGET - 1);
-    return last.ptr[0] == '.' && last.ptr[1] == MQTT_TARGET_DOMAIN && slice_eq(slice_from(last, 2), hash)
+    return last.ptr[0] == '.' && last.ptr[1] == MQTT_TARGET_DOMAIN && hash.len == MQTT_NAME_HASH &&
+                   hash.ptr[0] != '_'
                ? hash
                : SLICE_EMPTY;
 }

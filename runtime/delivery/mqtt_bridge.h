@@ -14,6 +14,13 @@
  *   $MQTT.<kind>._out.<name>.<rest>    The bridge sends it to the hub as $MQTT.<kind>.<rest>.
  *   $MQTT.sub._in.<name>.<rest>        The bridge gets it from the hub, and publishes it as $MQTT.sub.<rest>.
  *
+ * A hub without a domain gets an *alias* unless it is the account's first: the hash of its cluster's name, or
+ * of its own. The hub does not know that. So even a single server uses a bridge then, which readdresses the
+ * requests to the hub, and whose name tells the leader which hub is following.
+ *
+ * Offers and `_out` subjects also cross a connection that extends a hub's JetStream, so the leader may run in
+ * that hub (fabric/leaf/leaf_extension.c).
+ *
  * A bridge also publishes the requests of the hub's follower in the cluster, with an `_out` reply subject.
  *
  * The functions that take a delivery run on its loop, online. The others are pure.

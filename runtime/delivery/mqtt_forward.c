@@ -37,7 +37,7 @@ slice mqtt_marker(enum mqtt_target kind, const char hash[MQTT_NAME_HASH], slice 
     return codec_out_slice(&subject);
 }
 
-/* Only an account's marker counts beyond a leaf connection, which may extend the domain. */
+/* A leaf connection accepts the marker of a domain only from a part of this side's JetStream. */
 bool mqtt_has_marker(struct delivery *d, struct account *a, enum mqtt_target kind,
                      const char hash[MQTT_NAME_HASH], slice reply)
 {
@@ -50,8 +50,7 @@ bool mqtt_has_marker(struct delivery *d, struct account *a, enum mqtt_target kin
     const struct sublist_result *r = delivery_match(d, a, marker);
     for (uint32_t i = 0; !found && i < r->plain_count; i++) {
         const struct sub *s = r->plain[i];
-        found = delivery_kind(s) >= DELIVERY_SERVICE && slice_eq(sub_subject(s), marker) &&
-                (kind == MQTT_TARGET_ACCOUNT || !delivery_is_beyond_leaf(s));
+        found = delivery_kind(s) >= DELIVERY_SERVICE && slice_eq(sub_subject(s), marker);
     }
     d->depth--;
     return found;

@@ -30,6 +30,7 @@ struct mqtt_captor {
 /* The settings of the mqtt block, apart from its listener. The strings must live as long as the host. */
 struct mqtt_settings {
     slice site; /* The name of the site (delivery/mqtt_forward.h) that stamps retained values, or empty. */
+    bool may_extend_hub; /* This server may share $MQTT_rmsgs with a hub, which knows no site. */
     bool
         only_relays; /* The server has no MQTT listener, and its host only stores copies (publish/relay.h). */
     bool no_v5;      /* refuse MQTT 5 ("version: 3") */

@@ -191,9 +191,10 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
     lo.mqtt_domain = o->mqtt.js_domain;
     lo.mqtt_site = mqtt_is_site(o);
     lo.mqtt_cluster_site = mqtt_is_cluster_site(o);
-    lo.may_extend_hub = jetstream_has_hub(o);
     lo.no_extension = !o->jetstream.enabled && o->jetstream.domain.len == 0 &&
                       !slice_eq_str(o->jetstream.extension_hint, "will_extend");
+    lo.may_extend_hub = jetstream_has_hub(o) && jetstream_is_clustered(o) && !lo.no_extension &&
+                        lo.open_account_count == 0 && !slice_eq_str(o->jetstream.extension_hint, "no_extend");
     lo.joins = js == NULL ? NULL : joins;
     lo.is_apart = js == NULL ? NULL : is_apart;
     lo.reached = js == NULL ? NULL : reached;

@@ -95,12 +95,15 @@ bool mqtt_is_site(const struct options *o)
            !jetstream_is_clustered(o);
 }
 
-/* A member counts if it has only one of MQTT and JetStream, because the others may have the second. */
+/* A member counts if it has only one of MQTT and JetStream, because the others may have the second. A
+ * single server that extends its hub counts as a cluster. */
 bool mqtt_is_cluster_site(const struct options *o)
 {
     return (o->mqtt.l.port != 0 || o->jetstream.enabled) && o->jetstream.domain.len == 0 &&
-           o->mqtt.js_domain.len == 0 && o->leafnodes.remote_count > 0 && o->cluster.port != 0 &&
-           o->cluster.name.len > 0;
+           o->mqtt.js_domain.len == 0 && o->leafnodes.remote_count > 0 &&
+           (o->cluster.port != 0
+                ? o->cluster.name.len > 0
+                : o->gateway.port == 0 && jetstream_is_clustered(o) && o->server_name.len > 0);
 }
 
 static bool is_alone(const struct options *o)
@@ -114,12 +117,13 @@ bool mqtt_server_is_needed(const struct options *o)
     return o->mqtt.l.port != 0 || !is_alone(o);
 }
 
-/* A cluster that may extend its hub's JetStream must stamp retained values as that hub does. */
 static slice site_of(const struct options *o)
 {
     if (mqtt_is_site(o))
         return o->server_name;
-    return mqtt_is_cluster_site(o) && !jetstream_has_hub(o) ? o->cluster.name : SLICE_EMPTY;
+    return !mqtt_is_cluster_site(o)  ? SLICE_EMPTY
+           : o->cluster.name.len > 0 ? o->cluster.name
+                                     : o->server_name;
 }
 
 static struct mqtt_settings settings_of(const struct mqtt_server *s, const struct options *o)
@@ -141,6 +145,7 @@ static struct mqtt_settings settings_of(const struct mqtt_server *s, const struc
         .is_clustered = o->cluster.port != 0,
         .is_edge = mqtt_is_edge(o),
         .site = site_of(o),
+        .may_extend_hub = jetstream_is_clustered(o) && jetstream_has_hub(o),
         .only_relays = m->l.port == 0,
         .hubs = o->leafnodes.remote_count,
         .is_hub = o->leafnodes.port != 0,

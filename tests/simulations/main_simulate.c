@@ -11,6 +11,7 @@
 #include "simulations/liveness/liveness_sim.h"
 #include "simulations/mqtt/mqtt_copies_sim.h"
 #include "simulations/mqtt/mqtt_fleet_sim.h"
+#include "simulations/mqtt/mqtt_hubs_sim.h"
 #include "simulations/mqtt/mqtt_sim.h"
 #include "simulations/mqtt/mqtt_slow_sim.h"
 #include "simulations/operator/operator_sim.h"
@@ -51,6 +52,7 @@ static const struct {
     {"snapshot", snapshot_sim},
     {"mqtt-fleet", mqtt_fleet_sim},
     {"mqtt-copies", mqtt_copies_sim},
+    {"mqtt-hubs", mqtt_hubs_sim},
     {"mqtt-slow", mqtt_slow_sim},
     {"copy", copy_sim},
     {"outage", outage_sim},

@@ -45,12 +45,14 @@ bool leaf_bridge_advertises(const struct leaf *f, slice subject)
     return slice_eq(subject, inbox_filter(f, room)) || slice_eq(subject, greeting_subject(f, room));
 }
 
-bool leaf_bridge_hides(slice subject)
-{
-    return slice_starts(subject, SLICE_LIT(MQTT_BRIDGES)) || mqtt_bridge_of(subject, MQTT_BRIDGE_OUT).len > 0;
-}
-
 /* ---- to the hub ---- */
+
+static bool is_from_own_server(const struct origin *from)
+{
+    if (from->from == FROM_LEAF || from->from == FROM_SPOKE)
+        return from->self != NULL && leaf_of(link_of_peer(from->self))->is_extension;
+    return from->from == FROM_INTERNAL || from->from == FROM_ROUTE || from->from == FROM_GATEWAY;
+}
 
 /* [any loop] Only the messages of forwarding queues pass, and the connection's permissions apply to them. */
 static enum delivery_verdict send_to_hub(struct delivery_service *s, struct delivery *d, struct origin *from,
@@ -61,12 +63,12 @@ static enum delivery_verdict send_to_hub(struct delivery_service *s, struct deli
     struct message out = *m;
     out.subject = mqtt_bridge_unwrap(m->subject, MQTT_BRIDGE_OUT, room);
     out.mapped_reply = SLICE_EMPTY;
-    const bool is_from_server =
-        from->from == FROM_INTERNAL || from->from == FROM_ROUTE || from->from == FROM_GATEWAY;
-    if (!is_from_server || from->imported ||
-        !(slice_starts(out.subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) ||
-          mqtt_followed_domain(out.subject, out.reply).len > 0))
+    const slice followed = mqtt_followed_domain(out.subject, out.reply);
+    if (!is_from_own_server(from) || from->imported ||
+        (followed.len == 0 && !slice_starts(out.subject, SLICE_LIT(LEAF_MQTT_DELIVERY))))
         return DELIVERY_NO;
+    if (followed.len > 0) /* The hub does not know its alias. */
+        leaf_mqtt_get_address(f, room + (followed.ptr - out.subject.ptr));
     struct origin bridge = {.from = FROM_INTERNAL, .self = s, .unrequested = from->unrequested};
     return delivery_send(d, &bridge, f->principal.account, &f->link.peer, &out) ? DELIVERY_YES : DELIVERY_NO;
 }
@@ -84,8 +86,10 @@ static void advertise_requests(struct leaf *f)
 bool leaf_bridge_take(struct leaf *f, struct delivery *d, const struct message *m)
 {
     char room[MQTT_BRIDGE_SUBJECT_MAX];
-    if (f->bridge.state == LEAF_BRIDGE_NONE || !slice_starts(m->subject, SLICE_LIT("$MQTT.")))
+    if (!slice_starts(m->subject, SLICE_LIT("$MQTT.")))
         return false;
+    if (f->bridge.state == LEAF_BRIDGE_NONE) /* The leader could not tell which hub is asking. */
+        return f->has_mqtt_alias && mqtt_followed_domain(m->subject, m->reply).len > 0;
     struct message in = *m;
     in.mapped_reply = SLICE_EMPTY;
     if (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) &&
@@ -119,6 +123,8 @@ static void open_bridge(struct leaf *f, const char hub[MQTT_NAME_HASH])
     f->bridge.state = LEAF_BRIDGE_OPEN;
     leaf_advertise_own(f, inbox_filter(f, room));
     leaf_advertise_own(f, greeting_subject(f, room));
+    if (f->has_mqtt_alias)
+        advertise_requests(f);
 }
 
 /* Returns false if a subject is invalid. */
@@ -147,18 +153,25 @@ void leaf_bridge_withdraw(struct leaf *f)
     }
 }
 
+/* The leader may run on another server, or cannot tell this hub from the others by itself. */
+static bool is_needed(const struct leaf *f)
+{
+    return f->choice_group[0] != '\0' || f->has_mqtt_alias ||
+           (f->link.peer.spoke && leaf_nodes_of(f)->options.may_extend_hub);
+}
+
 /* The hub's $MQTT_msgs subscribes to the greetings of its neighbours while it has a leader. */
 bool leaf_bridge_note_interest(struct leaf *f, slice subject, bool gained)
 {
     char hub[MQTT_NAME_HASH], room[MQTT_BRIDGE_SUBJECT_MAX];
-    if (f->choice_group[0] == '\0' || !slice_starts(subject, SLICE_LIT(MQTT_DOMAINS)) ||
-        !leaf_mqtt_get_neighbour(f, hub) ||
+    if (!slice_starts(subject, SLICE_LIT(MQTT_DOMAINS)) || !is_needed(f) || !leaf_mqtt_get_address(f, hub) ||
         !slice_eq(slice_from(subject, sizeof MQTT_DOMAINS - 1), slice_make(hub, sizeof hub)))
         return true;
     if (!gained) {
         leaf_bridge_withdraw(f);
         return true;
     }
+    leaf_mqtt_get_neighbour(f, hub);
     if (f->bridge.state == LEAF_BRIDGE_NONE)
         open_bridge(f, hub);
     if (!subscribe(f, OUTGOING,
@@ -166,9 +179,12 @@ bool leaf_bridge_note_interest(struct leaf *f, slice subject, bool gained)
                    SLICE_EMPTY))
         return false;
     char domain[MQTT_NAME_HASH], group[MQTT_BRIDGE_NAME + MQTT_NAME_HASH + MQTT_BRIDGE_CLUSTER];
-    hash_name8(leaf_nodes_of(f)->options.info.domain, domain);
+    if (leaf_nodes_of(f)->options.mqtt_site)
+        memcpy(domain, f->bridge.own, sizeof domain);
+    else
+        hash_name8(leaf_nodes_of(f)->options.info.domain, domain);
     snprintf(room, sizeof room, MQTT_BRIDGES "%.8s", domain);
     snprintf(group, sizeof group, "%.*s%.8s%.*s", MQTT_BRIDGE_NAME, f->bridge.name, f->bridge.own,
-             LOG_SLICE(leaf_nodes_of(f)->options.info.cluster));
+             LOG_SLICE(leaf_nodes_of(f)->options.cluster));
     return subscribe(f, OFFER, slice_str(room), slice_str(group));
 }

@@ -41,7 +41,8 @@ static bool has_literal_subscription(struct delivery *d, struct leaf *f, struct 
     for (uint32_t i = 0; !found && i < r->plain_count; i++)
         found = leaf_of_sub(r->plain[i]) == f &&
                 (slice_eq(sub_subject(r->plain[i]), subject) ||
-                 mqtt_bridge_of(sub_subject(r->plain[i]), MQTT_BRIDGE_IN).len > 0);
+                 mqtt_bridge_of(sub_subject(r->plain[i]), MQTT_BRIDGE_IN).len > 0 ||
+                 mqtt_bridge_of(sub_subject(r->plain[i]), MQTT_BRIDGE_OUT).len > 0);
     d->depth--;
     return found;
 }

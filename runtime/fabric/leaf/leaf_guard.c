@@ -71,7 +71,7 @@ void leaf_note_received(struct leaf *f, const struct message *m)
 
 /* Returns whether the peer itself has a link in the system account, to any server of this cluster. Its
  * interest in the requests to its own ID shows that. */
-static bool has_system_link(const struct leaf *f, struct delivery *d)
+bool leaf_has_system_link(const struct leaf *f, struct delivery *d)
 {
     struct account *system = accounts_system(accounts_now(f->link.params->accounts));
     char text[sizeof "$SYS.REQ.SERVER..VARZ" + sizeof f->server_id];
@@ -92,12 +92,14 @@ static bool has_system_link(const struct leaf *f, struct delivery *d)
  * account, and needs no permission for it in this one. */
 static bool extends_jetstream(const struct leaf *f, struct delivery *d)
 {
-    return leaf_rules_same_domain(leaf_rules_of(f)) && has_system_link(f, d);
+    return leaf_rules_same_domain(leaf_rules_of(f)) && leaf_has_system_link(f, d);
 }
 
+/* A cluster that is a site does not extend the hub, although it may have a link in the system account. */
 bool leaf_shares_jetstream(struct delivery *d, const struct delivery_peer *to)
 {
-    return extends_jetstream(leaf_of(link_of_peer(to)), d);
+    const struct leaf *f = leaf_of(link_of_peer(to));
+    return extends_jetstream(f, d) && !leaf_mqtt_has_cluster_site(f);
 }
 
 static bool hides_mqtt_state(const struct leaf *f, struct delivery *d, slice subject, slice topic,

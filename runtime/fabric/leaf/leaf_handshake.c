@@ -416,6 +416,7 @@ static void on_first_hub_info(struct leaf *f, const struct codec_info *info)
         return;
     store_peer_names(f, info->cluster, info->server_name);
     store_server_id(f, info->server_id);
+    leaf_extension_decide(f, info->domain);
     f->headers = info->headers && leaf_nodes_of(f)->options.info.headers;
     f->peer_max_payload = info->max_payload;
     f->peer_is_midge = slice_starts(info->go, SLICE_LIT("midge"));
@@ -450,8 +451,6 @@ static void handle_info(struct leaf *f, const struct codec_info *info)
         return;
     }
     if (first)
-        leaf_mqtt_meet_hub(f, info->domain);
-    if (first)
         on_first_hub_info(f, info);
     else if (f->link.pack != NULL && !f->sent_connect)
         send_connect(f);
@@ -467,7 +466,7 @@ static void handle_info(struct leaf *f, const struct codec_info *info)
     if (f->at == NULL && (info->connect_info || !f->info_on_connect)) {
         finish_solicited_handshake(f, info);
         if (f->at != NULL && atomic_load(&f->principal.account->system))
-            leaf_mqtt_meet_system_hub(f, info->domain);
+            leaf_extension_meet_system_hub(f, info->domain);
     } else if (f->at != NULL && !first && (info->has_import || info->has_export) &&
                !leaf_set_rules(f, info, NULL, info->domain)) {
         link_close(&f->link, "Protocol Violation");

@@ -401,7 +401,7 @@ static void advertise_difference(struct leaf_account *a, struct leaf *f, struct 
         now += tally != NULL ? tallied_for(tally, f) : count_for(a, f, subject, queue);
     if (now == 0 && queue.len == 0)
         now = leaf_bridge_advertises(f, subject);
-    if (now > 0 && leaf_bridge_hides(subject))
+    if (now > 0 && !f->is_extension && leaf_extension_is_needed_for(subject))
         now = 0;
     if (now > 0 && !leaf_rules_may_advertise(leaf_rules_of(f), subject, queue) &&
         (f->link.peer.spoke || !is_api(a, f, subject, queue, local) ||
@@ -748,7 +748,7 @@ void leaf_on_interest(struct link *l, const struct codec_fabric_interest *in, bo
             net_conn_send(&l->conn, SLICE_LIT("-ERR 'Invalid Subscription'\r\n"));
         return;
     }
-    if (gained && is_refused(f, in->subject, in->queue))
+    if (gained && (is_refused(f, in->subject, in->queue) || leaf_extension_refuses(f, in->subject)))
         return;
     if (gained && slice_eq_str(in->subject, f->at->leafs->loop_subject)) {
         refuse_loop(f);
@@ -766,6 +766,8 @@ void leaf_on_interest(struct link *l, const struct codec_fabric_interest *in, bo
     interest_key_free(&made);
     if (!ok || (in->queue.len == 0 && !leaf_bridge_note_interest(f, in->subject, gained)))
         link_no_memory_here(l);
+    else if (gained)
+        leaf_extension_note_interest(f, in->subject);
 }
 
 void leaf_prefetch_interest(struct link *l, const struct codec_fabric_interest *in)

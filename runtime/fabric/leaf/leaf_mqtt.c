@@ -14,8 +14,9 @@
 #include <midge/subject.h>
 #include <stdio.h>
 
-#define SITE_KEY  ",\"midge_mqtt_site\":\""
-#define STORE_KEY ",\"midge_mqtt_store\":\""
+#define SITE_KEY    ",\"midge_mqtt_site\":\""
+#define STORE_KEY   ",\"midge_mqtt_store\":\""
+#define EXTENDS_KEY ",\"midge_mqtt_extends\":\""
 /* The header of a mapped copy, with the hash of the side that has published the original. */
 #define MAPPED_FROM "Nmqtt-Mapped-From"
 
@@ -51,66 +52,38 @@ static bool maps_api(const struct account *a)
                MAPPING_KEEPS;
 }
 
-static bool is_site(const struct leaf *f)
+static bool uses_own_streams(const struct leaf *f)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
-    const bool may_be =
-        o->mqtt_site || (o->mqtt_cluster_site && f->link.dial != NULL && f->link.peer.spoke && f->is_apart);
-    for (size_t i = 0; may_be && i < o->redirected_account_count; i++) {
+    for (size_t i = 0; i < o->redirected_account_count; i++) {
         if (slice_eq(o->redirected_accounts[i], f->principal.account->name))
             return false;
     }
-    return may_be && !maps_api(f->principal.account);
+    return (o->mqtt_domain.len == 0 || slice_eq(o->mqtt_domain, o->info.domain)) &&
+           !maps_api(f->principal.account);
 }
 
-/* The leader of $MQTT_msgs may run in a hub that the cluster extends, where it would find no bridge. */
-static bool is_known_apart(const struct leaf_nodes *n)
+static bool is_site(const struct leaf *f)
 {
-    const struct leaf_options *o = &n->options;
-    return !o->may_extend_hub || n->has_met_other_domain ||
-           (o->is_apart != NULL && o->is_apart(o->joins_ctx));
+    const struct leaf_options *o = &leaf_nodes_of(f)->options;
+    return (o->mqtt_site ||
+            (o->mqtt_cluster_site && f->link.dial != NULL && f->link.peer.spoke && !f->is_extension)) &&
+           uses_own_streams(f);
 }
 
-/* Returns whether the remote has the first address of the system account's. */
-static bool leads_to_system_hub(const struct leaf *f)
+/* A single server announces its own name as that of its cluster. */
+bool leaf_mqtt_has_cluster_site(const struct leaf *f)
 {
-    const struct account *system = accounts_system(accounts_now(f->link.params->accounts));
-    const struct leaf_remote *own = leaf_remote_of(f);
-    bool same = false;
-    for (const struct leaf_dial *d = leaf_nodes_of(f)->dials; system != NULL && d != NULL; d = d->next) {
-        const struct leaf_remote *r = &d->remote;
-        for (size_t i = 0; slice_eq(r->account, system->name) && r->url_count > 0 && i < own->url_count; i++)
-            same |= slice_eq(own->urls[i].host, r->urls[0].host) && own->urls[i].port == r->urls[0].port;
-    }
-    return same;
-}
-
-/* The hub of the system account takes a cluster of its own domain for a part of its JetStream in any case. */
-void leaf_mqtt_meet_hub(struct leaf *f, slice domain)
-{
-    const struct leaf_nodes *n = leaf_nodes_of(f);
-    f->is_apart = n->options.may_extend_hub && leads_to_system_hub(f) ? domain.len > 0 : is_known_apart(n);
-}
-
-void leaf_mqtt_meet_system_hub(struct leaf *f, slice domain)
-{
-    struct leaf_nodes *n = leaf_nodes_of(f);
-    n->has_met_other_domain |= !slice_eq(domain, n->options.info.domain);
-    if (!n->options.mqtt_cluster_site || !is_known_apart(n))
-        return;
-    for (const struct leaf_dial *d = n->dials; d != NULL; d = d->next) {
-        struct leaf *other = d->leaf;
-        if (other != NULL && other->received_info && other->peer_is_midge && other->link.peer.spoke &&
-            !other->is_apart && !leads_to_system_hub(other))
-            link_close(&other->link, "Client Closed");
-    }
+    return (leaf_nodes_of(f)->options.mqtt_cluster_site && is_site(f)) ||
+           (f->link.dial == NULL && f->mqtt_site != 0 && f->cluster[0] != '\0' &&
+            strcmp(f->cluster, f->name) != 0);
 }
 
 void leaf_mqtt_get_own_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
     if (is_site(f))
-        mqtt_site_hash(o->mqtt_site ? o->info.server_name : o->info.cluster, hash);
+        mqtt_site_hash(o->mqtt_site ? o->info.server_name : o->cluster, hash);
     else
         hash_name8(o->info.domain, hash);
 }
@@ -159,6 +132,9 @@ void leaf_mqtt_put_site(const struct leaf *f, struct codec_out *out)
         hash_name8(remote_store_of(f), hash);
         put_hash(out, STORE_KEY, hash);
     }
+    hash_name8(leaf_nodes_of(f)->options.info.domain, hash);
+    if (f->link.dial != NULL && f->is_extension)
+        put_hash(out, EXTENDS_KEY, hash);
 }
 
 void leaf_mqtt_take_site(struct leaf *f, slice json)
@@ -169,6 +145,8 @@ void leaf_mqtt_take_site(struct leaf *f, slice json)
         f->mqtt_site = site;
     hash_name8(leaf_nodes_of(f)->options.info.domain, own);
     f->is_mqtt_guest = take_hash(json, STORE_KEY) == get_u64((const uint8_t *)own);
+    if (f->link.dial == NULL)
+        f->is_extension = take_hash(json, EXTENDS_KEY) == get_u64((const uint8_t *)own);
 }
 
 static bool has_site(const struct leaf *f)
@@ -288,23 +266,48 @@ static bool was_mapped_from_peer(const struct leaf *f, slice hdr)
 
 /* ---- forwarding queues ---- */
 
+/* Returns the name that tells a hub without a domain from the account's other hubs, or an empty slice. The
+ * first hub needs none, and so keeps its queue if it is renamed or a remote is appended. */
+static slice alias_of(const struct leaf *f, slice domain)
+{
+    const char *name = f->cluster[0] != '\0' ? f->cluster : f->name;
+    const bool needs_one = f->link.dial != NULL && ((const struct leaf_dial *)f->link.dial)->is_further_hub &&
+                           domain.len == 0 && f->mqtt_site == 0;
+    return needs_one && strcmp(name, f->server_id) != 0 ? slice_str(name) : SLICE_EMPTY;
+}
+
 /* Other leaf nodes without a domain would share one queue. */
 void leaf_mqtt_set_domain(struct leaf *f, slice domain)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
     char own[MQTT_NAME_HASH], hash[MQTT_NAME_HASH];
     leaf_mqtt_get_own_hash(f, own);
-    hash_name8(domain, hash);
+    if (leaf_rules_of(f) != NULL) /* A later INFO changes only the permissions. */
+        return;
+    const slice alias = alias_of(f, domain);
+    if (alias.len > 0)
+        mqtt_site_hash(alias, hash);
+    else
+        hash_name8(domain, hash);
     const uint64_t peer = f->mqtt_site != 0 ? f->mqtt_site : get_u64((const uint8_t *)hash);
     const bool dialler_has_name =
         f->link.dial != NULL ? is_site(f) || o->info.domain.len > 0 : f->mqtt_site != 0 || domain.len > 0;
     f->mqtt_neighbour = dialler_has_name && peer != get_u64((const uint8_t *)own) ? peer : 0;
+    f->has_mqtt_alias = f->mqtt_neighbour != 0 && alias.len > 0;
 }
 
 bool leaf_mqtt_get_neighbour(const struct leaf *f, char hash[MQTT_NAME_HASH])
 {
     put_u64((uint8_t *)hash, f->mqtt_neighbour);
     return hash[0] != '\0';
+}
+
+bool leaf_mqtt_get_address(const struct leaf *f, char hash[MQTT_NAME_HASH])
+{
+    if (!f->has_mqtt_alias)
+        return leaf_mqtt_get_neighbour(f, hash);
+    hash_name8(SLICE_EMPTY, hash);
+    return true;
 }
 
 static slice greeting_subject(const char hash[MQTT_NAME_HASH], char out[MQTT_MARKER_MAX])
@@ -322,9 +325,10 @@ static bool is_own_domain(const struct leaf *f, slice hash)
 
 /* A Go server or an earlier release may have replaced the peer, whose queue then stays. A stream that
  * can follow subscribes to the greetings while it has a leader. */
-static bool peer_can_follow(struct leaf *f, struct delivery *d, const char hash[MQTT_NAME_HASH])
+static bool peer_can_follow(struct leaf *f, struct delivery *d)
 {
-    char room[MQTT_MARKER_MAX];
+    char hash[MQTT_NAME_HASH], room[MQTT_MARKER_MAX];
+    leaf_mqtt_get_address(f, hash);
     const slice subject = greeting_subject(hash, room);
     if (!f->peer_follows && d->depth + 1 < DELIVERY_DEPTH_MAX) {
         d->depth++; /* The match of the message itself is still in use. */
@@ -342,8 +346,32 @@ static bool is_forwarded(struct leaf *f, struct delivery *d, slice reply)
 {
     char hash[MQTT_NAME_HASH];
     return leaf_mqtt_get_neighbour(f, hash) &&
-           mqtt_has_marker(d, f->principal.account, MQTT_TARGET_DOMAIN, hash, reply) &&
-           peer_can_follow(f, d, hash);
+           mqtt_has_marker(d, f->principal.account, MQTT_TARGET_DOMAIN, hash, reply) && peer_can_follow(f, d);
+}
+
+/* Returns whether $MQTT_msgs has a leader on this side, or may have one beyond an extension. */
+static bool reaches_own_store(const struct leaf *f, struct delivery *d)
+{
+    bool found = false;
+    if (d->depth + 1 >= DELIVERY_DEPTH_MAX || mqtt_store_has_leader(d, f->principal.account))
+        return true;
+    d->depth++; /* The match of the message itself is still in use. */
+    const struct sublist_result *r = delivery_match(d, f->principal.account, SLICE_LIT("$MQTT.msgs._"));
+    for (uint32_t i = 0; !found && i < r->plain_count; i++) {
+        const struct leaf *hub = leaf_of_sub(r->plain[i]);
+        found = hub != NULL && hub->is_extension && slice_eq_str(sub_subject(r->plain[i]), "$MQTT.msgs.>");
+    }
+    d->depth--;
+    return found;
+}
+
+/* The markers vanish with the extension's connection. A publisher repeats its write until the store is back,
+ * and the queue would then bring the peer a second copy. */
+static bool awaits_own_store(struct leaf *f, struct delivery *d, const struct origin *from, slice reply)
+{
+    return f->bridge.state != LEAF_BRIDGE_NONE && from->from <= FROM_INTERNAL &&
+           mqtt_write_id(reply).len > 0 && leaf_may_extend(leaf_nodes_of(f)) && uses_own_streams(f) &&
+           !reaches_own_store(f, d);
 }
 
 bool leaf_mqtt_is_followed(const struct leaf *f, struct delivery *d)
@@ -358,7 +386,7 @@ static bool stops_hello(struct leaf *f, struct delivery *d, slice from_domain)
 {
     char hash[MQTT_NAME_HASH];
     return !is_own_domain(f, from_domain) ||
-           (leaf_mqtt_get_neighbour(f, hash) ? !peer_can_follow(f, d, hash)
+           (leaf_mqtt_get_neighbour(f, hash) ? !peer_can_follow(f, d)
                                              : !leaf_shares_jetstream(d, &f->link.peer));
 }
 
@@ -367,10 +395,12 @@ static bool stops_hello(struct leaf *f, struct delivery *d, slice from_domain)
 static bool stops_follower(struct leaf *f, struct delivery *d, const struct origin *from, slice domain)
 {
     char hash[MQTT_NAME_HASH];
-    if (!leaf_mqtt_get_neighbour(f, hash))
+    if (!leaf_mqtt_get_address(f, hash))
         return !leaf_shares_jetstream(d, &f->link.peer);
+    const bool needs_bridge =
+        f->has_mqtt_alias || (is_site(f) && leaf_nodes_of(f)->options.mqtt_cluster_site);
     return !slice_eq(domain, slice_make(hash, sizeof hash)) ||
-           (is_site(f) && leaf_nodes_of(f)->options.mqtt_cluster_site && from->self != &f->bridge.service);
+           (needs_bridge && from->self != &f->bridge.service);
 }
 
 static bool take_hello(struct leaf *f, struct delivery *d, const struct message *m)
@@ -391,7 +421,7 @@ static bool take_hello(struct leaf *f, struct delivery *d, const struct message 
 bool leaf_mqtt_hides(const struct leaf *f, slice subject)
 {
     if (slice_starts(subject, SLICE_LIT(MQTT_FORWARDED)))
-        return !shares_domain(f) || !slice_starts(subject, SLICE_LIT(MQTT_FORWARDED "a"));
+        return !shares_domain(f);
     if (slice_starts(subject, SLICE_LIT(MQTT_DOMAINS)))
         return !is_own_domain(f, slice_from(subject, sizeof MQTT_DOMAINS - 1));
     /* A leaf node that sees this subscription of the hub waits for sync replies. So it is hidden if the
@@ -435,7 +465,8 @@ bool leaf_mqtt_stops(struct leaf *f, struct delivery *d, const struct origin *fr
     if (mqtt_followed_domain(m->subject, m->reply).len > 0)
         return stops_follower(f, d, from, mqtt_followed_domain(m->subject, m->reply));
     if (mqtt_stored_topic(m->subject).len > 0)
-        return is_forwarded(f, d, m->reply) || was_mapped_from_peer(f, m->hdr) ||
+        return is_forwarded(f, d, m->reply) || awaits_own_store(f, d, from, m->reply) ||
+               was_mapped_from_peer(f, m->hdr) ||
                (slice_starts(m->hdr, SLICE_LIT(MQTT_SYNCED_HEAD)) && !shares_domain(f));
     if (is_state_without_domain(m) && has_site(f) && !leaf_shares_jetstream(d, &f->link.peer))
         return true;
@@ -483,7 +514,7 @@ void leaf_mqtt_warn_of_loss(struct leaf *f)
     size_t at = 0;
     if (f->at == NULL || f->link.conn.loop->stopping ||
         is_forwarded(f, delivery_on(f->link.params->delivery, f->link.conn.loop), SLICE_EMPTY) ||
-        f->principal.account->streams == 0 ||
+        f->principal.account->streams == 0 || f->is_extension ||
         (shares_domain(f) && leaf_nodes_of(f)->options.info.domain.len > 0))
         return;
     for (const struct sub *sub; (sub = sid_map_next(&f->subs, &at)) != NULL;) {

@@ -105,7 +105,7 @@ struct leaf_options {
     bool serves_mqtt;       /* This server has an MQTT listener. */
     slice mqtt_domain;      /* The js_domain of the mqtt block, or empty. */
     bool mqtt_cluster_site; /* This server's cluster is such a site for the hubs that it dials. */
-    bool may_extend_hub;    /* It is then none until it is known not to share the JetStream of a hub. */
+    bool may_extend_hub;    /* The configuration lets this server extend the JetStream of a hub. */
     /* The accounts in default_js_domain. They use another server's streams, so this is no site for them. */
     const slice *redirected_accounts;
     const slice *redirected_domains; /* The domain of each, which may be empty. */

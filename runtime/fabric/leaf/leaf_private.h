@@ -19,6 +19,7 @@
  *     leaf_alias.c        the hub's account name in Nats-Request-Info
  *     leaf_mqtt.c         the MQTT messages that an edge receives
  *     leaf_bridge.c       MQTT's forwarding queues for a leader on another server of the cluster
+ *     leaf_extension.c    which connections lead to the hub whose JetStream this server extends
  *     leaf_rules.c        decides which messages and interest may cross
  *     leaf_open_replies.c       the reply subjects that crossing messages have opened
  *     leaf_guard.c        authorizes each message by the rules and the open replies
@@ -108,10 +109,12 @@ struct leaf {
     bool is_mqtt_guest;         /* The peer has named this domain as that of its MQTT sessions. */
     atomic_bool peer_follows;   /* The peer has shown on this connection that it can follow such a queue. */
     bool peer_is_midge;         /* The `go` field of the peer's INFO identifies it as midge. */
-    bool is_apart;         /* At the dialled server's first INFO, this cluster was known to extend no hub. */
-    bool headers;          /* the peer supports headers */
-    bool isolated;         /* The peer receives no interest of other leaf nodes. */
-    atomic_bool hides_api; /* neither this server nor the account has JetStream */
+    bool is_extension;          /* Both ends have the same JetStream (leaf_extension.c). */
+    bool hub_has_own_domain;    /* The dialled server has this server's domain, or neither has one. */
+    bool has_mqtt_alias;        /* `mqtt_neighbour` is the hash of the hub's name (delivery/mqtt_bridge.h). */
+    bool headers;               /* the peer supports headers */
+    bool isolated;              /* The peer receives no interest of other leaf nodes. */
+    atomic_bool hides_api;      /* neither this server nor the account has JetStream */
     bool warned_of_replies;
     uint8_t nonce[15];
     uint8_t ws_key[24];        /* the Sec-WebSocket-Key sent to the hub */
@@ -183,7 +186,8 @@ struct leaf_dial {
     struct link_params params;
     struct arena *arena;       /* holds the strings of `remote` */
     struct leaf_remote remote; /* its URLs are in configuration order */
-    struct leaf *leaf;         /* its connection; NULL: none */
+    bool is_further_hub; /* An earlier remote in the configuration leads to a hub of the same account. */
+    struct leaf *leaf;   /* its connection; NULL: none */
     struct net_timer
         migration_timer; /* the migration delay while the hub is unreachable (leaf_migration.c) */
     bool away;           /* the delay has passed, so other servers lead the account's streams */
@@ -218,7 +222,8 @@ struct leaf_nodes {
     struct leaf_dial *dials;          /* Only the first loop uses this list. */
     struct websocket_loop *websocket; /* for remotes dialled over WebSocket; first loop */
     bool stopped;                     /* Only the first loop uses this flag. */
-    bool has_met_other_domain;        /* The hub of the system account has another domain; first loop. */
+    atomic_bool has_met_other_domain; /* The hub of the system account has another domain. */
+    char system_cluster[ROUTE_NAME];  /* The cluster of that hub, or empty; first loop. */
     bool took_remotes;                /* the TLS contexts of options.remotes have been handed on */
     pthread_mutex_t alias_lock;
     struct leaf_alias *aliases; /* under the lock */
@@ -372,6 +377,8 @@ void leaf_withhold(struct leaf *f, const struct delivery *d, struct account *a, 
                    slice topic);
 /* Returns whether the subject is blocked to separate two JetStream domains, rather than by permissions. */
 bool leaf_is_domain_subject(const struct leaf *f, slice subject);
+/* [any, online] Returns whether the system account reaches the peer over a leaf connection. */
+bool leaf_has_system_link(const struct leaf *f, struct delivery *d);
 /* [any, online] Implements delivery_ops.shares_jetstream. */
 bool leaf_shares_jetstream(struct delivery *d, const struct delivery_peer *to);
 /* [any, online] Returns whether the message belongs to MQTT sessions in which the peer has no part. */
@@ -395,12 +402,8 @@ void leaf_mqtt_warn_of_loss(struct leaf *f);
  * which has its sessions. The second function takes them from the peer's line. */
 void leaf_mqtt_put_site(const struct leaf *f, struct codec_out *out);
 void leaf_mqtt_take_site(struct leaf *f, slice json);
-/* [first loop] Decides, for the connection's lifetime, whether this cluster can be a site for the dialled
- * hub, which has this domain. */
-void leaf_mqtt_meet_hub(struct leaf *f, slice domain);
-/* [first loop] Call it when the system account has logged in at its hub. Closes the connections that have
- * begun too early to name this cluster as a site, so that they are dialled again. */
-void leaf_mqtt_meet_system_hub(struct leaf *f, slice domain);
+/* [any, online] Returns whether the dialling side is a cluster that is a site on this connection. */
+bool leaf_mqtt_has_cluster_site(const struct leaf *f);
 /* Provides a stored copy for the peer's live message, which a mapping has taken to another subject than its
  * own stored copy. Returns whether there will be one. */
 bool leaf_mqtt_copy_mapped(const struct leaf *f, struct delivery *d, const struct origin *from,
@@ -420,6 +423,8 @@ bool leaf_mqtt_is_followed(const struct leaf *f, struct delivery *d);
 void leaf_mqtt_get_own_hash(const struct leaf *f, char hash[MQTT_NAME_HASH]);
 /* [any] Writes the hash of the peer's domain or site. Returns false if the peer is no neighbour. */
 bool leaf_mqtt_get_neighbour(const struct leaf *f, char hash[MQTT_NAME_HASH]);
+/* [any] Like that, but writes the hash under which the peer serves its queues, which is never an alias. */
+bool leaf_mqtt_get_address(const struct leaf *f, char hash[MQTT_NAME_HASH]);
 /* Advertises plain interest of this server to the peer. */
 void leaf_advertise(struct leaf *f, slice subject);
 /* Advertises plain interest that only this connection has. */
@@ -439,8 +444,21 @@ void leaf_bridge_withdraw(struct leaf *f);
 bool leaf_bridge_take(struct leaf *f, struct delivery *d, const struct message *m);
 /* [any] Returns whether the bridge has advertised the subject, which then needs no subscription. */
 bool leaf_bridge_advertises(const struct leaf *f, slice subject);
-/* [any] Returns whether interest in the subject is that of a bridge, which no leaf connection gets. */
-bool leaf_bridge_hides(slice subject);
+
+/* ---- leaf_extension.c ---- */
+
+/* [any] Returns whether this server extends the JetStream of a hub, or may yet learn that it does. */
+bool leaf_may_extend(const struct leaf_nodes *n);
+/* [first loop] Sets `is_extension` at the first INFO of the dialled server, which has this domain. */
+void leaf_extension_decide(struct leaf *f, slice domain);
+/* These close the dialled connections for which that decision has proved wrong. Call the first when the
+ * system account has logged in at its hub, and the second for each new subscription of a peer. */
+void leaf_extension_meet_system_hub(struct leaf *f, slice domain);
+void leaf_extension_note_interest(const struct leaf *f, slice subject);
+/* [any] Returns whether interest in the subject crosses only an extension. */
+bool leaf_extension_is_needed_for(slice subject);
+/* Returns whether the peer's subscription is such interest, and must be ignored. */
+bool leaf_extension_refuses(struct leaf *f, slice subject);
 
 /* ---- leaf_interest.c ---- */
 

@@ -1,5 +1,6 @@
 /* The requests of wire.h, and the links and readers that they create. */
 #include "jetstream/mqtt_queues/queues_private.h"
+#include "store/format/hash.h"
 
 #include "base/hash.h"
 #include "base/must.h"
@@ -8,6 +9,7 @@
 #include "delivery/mqtt_bridge.h"
 #include <midge/subject.h>
 #include <sodium.h>
+#include <stdio.h>
 
 #define LINK_TIMEOUT (20 * QUEUES_TICK)
 
@@ -384,17 +386,32 @@ static void on_part(struct queues *t, const struct stream_message *m)
     free_upload(t, u);
 }
 
+/* Writes the label and the name of the queue for a hub with an alias, with which its bridge's name begins
+ * (delivery/mqtt_bridge.h). */
+static slice alias_label(slice bridge, char label[QUEUE_LABEL_MAX], char name[QUEUE_NAME])
+{
+    snprintf(label, QUEUE_LABEL_MAX, "%c%.8s hub without a domain", MQTT_TARGET_DOMAIN,
+             (const char *)bridge.ptr);
+    hash_name8(slice_str(label), name);
+    return slice_str(label);
+}
+
 /* A Go server or an earlier release that leads this stream would serve no follower, and one that leads the
  * follower would not read the queue. So both sides must agree to a new one. */
 static void on_follow(struct queues *t, const struct stream_message *m)
 {
     struct queue_spec spec;
-    char inbox[MQTT_BRIDGE_SUBJECT_MAX];
+    char inbox[MQTT_BRIDGE_SUBJECT_MAX], label[QUEUE_LABEL_MAX], name[QUEUE_NAME];
     const slice bridge = mqtt_bridge_of(m->reply, MQTT_BRIDGE_OUT);
     bool is_valid =
         m->data.len > 0 && queue_spec_read(m->data, &spec) && queue_label_is_followers(spec.label, spec.name);
     if (is_valid && bridge.len > 0)
         spec.inbox = mqtt_bridge_wrap(spec.inbox, MQTT_BRIDGE_OUT, (const char *)bridge.ptr, inbox);
+    if (is_valid && bridge.len > 0 && memcmp(spec.label.ptr + 1, bridge.ptr, MQTT_NAME_HASH) != 0) {
+        spec.label = alias_label(bridge, label, name);
+        spec.name = slice_make(name, sizeof name);
+        is_valid = queue_label_is_followers(spec.label, spec.name);
+    }
     is_valid = is_valid && spec.inbox.len > 0 && spec.inbox.len <= QUEUE_INBOX_MAX;
     const struct queue *q = is_valid ? queue_find(t, spec.name) : NULL;
     if (!is_valid ||
@@ -421,10 +438,22 @@ static bool has_changed_bridge(const struct queue_reader *r, slice reply)
                                       mqtt_bridge_of(r->link->item.key, MQTT_BRIDGE_OUT));
 }
 
+/* A hub with an alias does not know the name of its queue. */
+static struct queue *find_acknowledged(struct queues *t, slice name, slice reply)
+{
+    char label[QUEUE_LABEL_MAX], alias[QUEUE_NAME];
+    const slice bridge = mqtt_bridge_of(reply, MQTT_BRIDGE_OUT);
+    if (bridge.len == 0)
+        return queue_find(t, name);
+    alias_label(bridge, label, alias);
+    struct queue *q = queue_find(t, slice_make(alias, sizeof alias));
+    return q != NULL ? q : queue_find(t, name);
+}
+
 static void on_ack(struct queues *t, const struct stream_message *m)
 {
     struct queue_ack ack = {.ticket = 0};
-    struct queue *q = queue_ack_read(m->data, &ack) ? queue_find(t, ack.name) : NULL;
+    struct queue *q = queue_ack_read(m->data, &ack) ? find_acknowledged(t, ack.name, m->reply) : NULL;
     if (q == NULL || q->reader.link == NULL || q->reader.ticket != ack.ticket ||
         has_changed_bridge(&q->reader, m->reply)) {
         if (m->reply.len > 0)

@@ -4,7 +4,7 @@
 #include "mqtt/retained/sync_private.h"
 
 #include "base/must.h"
-#include "delivery/mqtt_forward.h"
+#include "delivery/mqtt_bridge.h"
 
 #include <midge/subject.h>
 #include <stdio.h>
@@ -72,17 +72,17 @@ bool mqtt_sync_is_fetched(slice hdr)
     return slice_starts(hdr, SLICE_LIT(MQTT_SYNCED_HEAD SYNC_FETCHED));
 }
 
-/* A site has stamped its values with the empty domain under earlier releases. */
+/* A site has stamped its values with the empty domain under earlier releases, and before take_site_name. */
 static bool is_former_stamp(const struct mqtt_sync *y, slice domain, slice hdr)
 {
-    return slice_eq_str(domain, y->former_domain) && mqtt_retained_is_from_here(y->account->host, hdr);
+    return y->site[0] != '\0' && slice_eq_str(domain, y->plain) &&
+           mqtt_retained_is_from_here(y->account->host, hdr);
 }
 
 slice sync_name_for(const struct sync_peer *p)
 {
     const struct mqtt_sync *y = p->sync;
-    return slice_str(y->is_clustered && !p->is_hub && y->former_domain[0] != '\0' ? y->former_domain
-                                                                                  : y->domain);
+    return slice_str(y->is_clustered && !p->is_hub ? y->plain : y->domain);
 }
 
 bool mqtt_sync_is_foreign(const struct mqtt_sync *y, slice hdr)
@@ -238,7 +238,7 @@ static void find_link(struct sync_peer *p)
     }
     set_link(p, newest != NULL ? newest->number : 0, newest != NULL && newest->spoke);
     if (newest != NULL)
-        mqtt_site_hash(newest->cluster, p->cluster);
+        mqtt_site_hash(newest->cluster.len > 0 ? newest->cluster : slice_str(newest->name), p->cluster);
 }
 
 /* Returns false after freeing a peer that has been away for too long. */
@@ -571,15 +571,47 @@ static struct sub *watch_writes(struct mqtt_sync *y)
     return NULL;
 }
 
+/* Returns whether this cluster has a hub with other MQTT streams than its own. */
+static bool has_bridge(const struct mqtt_sync *y)
+{
+    const char *own = y->site[0] != '\0' ? y->site : y->plain;
+    struct delivery *d = delivery_on(y->account->host->clients->delivery, y->loop);
+    char hub[MQTT_NAME_HASH] = {0};
+    while (mqtt_bridge_next_hub(d, y->account->account, y->plain, hub)) {
+        if (memcmp(mqtt_bridge_to(d, y->account->account, y->plain, hub).site, own, MQTT_NAME_HASH) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A cluster that may extend a hub stamps its values as that hub does, until it meets one with other streams.
+ * Such a hub has got empty responses if it has no domain either, so all pulls begin again. */
+static void take_site_name(struct mqtt_sync *y)
+{
+    if (y->site[0] == '\0')
+        return;
+    y->domain = y->site;
+    y->has_news = true;
+    for (struct sync_peer *p = table_item_after(&y->peers, NULL); p != NULL;
+         p = table_item_after(&y->peers, &p->item)) {
+        set_link(p, 0, false);
+        p->since = 0;
+        p->is_owed_values = true;
+    }
+}
+
 /* Creates the subscriptions for the peers' messages, and returns whether it is listening. An account that
- * uses another server's streams has nothing to synchronize. */
+ * uses another server's streams has nothing to synchronize, unless it has a second hub. */
 static bool listen_to_peers(struct mqtt_sync *y)
 {
     struct mqtt_account *a = y->account;
     char subject[MQTT_NAME];
-    if (a->store_is_remote)
+    if (y->may_extend_hub && !y->has_other_hub && (y->has_other_hub = has_bridge(y)))
+        take_site_name(y);
+    if (!a->store_is_remote)
+        a->host->events->needs_relay(a, y->loop);
+    else if (!y->has_other_hub)
         return false;
-    a->host->events->needs_relay(a, y->loop);
     if (y->subs[0] == NULL) {
         snprintf(subject, sizeof subject, MQTT_SYNC "%s.>", a->host->node);
         y->subs[0] = mqtt_subscribe(a, &y->loop->reader, slice_str(subject), &y->service);
@@ -750,15 +782,15 @@ void mqtt_sync_new(struct mqtt_account *a)
     y->is_edge = s->is_edge;
     y->is_hub = s->is_hub;
     y->is_clustered = s->is_clustered;
+    y->may_extend_hub = s->may_extend_hub;
     y->has_hub = s->hubs > 0;
     y->has_one_hub = s->hubs == 1;
     y->wants.seed = y->peers.seed = h->seed;
     pthread_mutex_init(&y->lock, NULL);
-    mqtt_hash(a->has_domain ? slice_str(a->domain) : client_settings(h->clients)->info.domain, y->domain);
-    if (s->site.len > 0 && !a->has_domain) {
-        memcpy(y->former_domain, y->domain, sizeof y->domain);
-        mqtt_site_hash(s->site, y->domain);
-    }
+    mqtt_hash(a->has_domain ? slice_str(a->domain) : client_settings(h->clients)->info.domain, y->plain);
+    if (s->site.len > 0 && !a->has_domain)
+        mqtt_site_hash(s->site, y->site);
+    y->domain = y->site[0] != '\0' && !s->may_extend_hub ? y->site : y->plain;
 }
 
 void mqtt_sync_start(struct mqtt_sync *y)

@@ -43,7 +43,7 @@ struct sync_peer {
     bool is_hub;
     bool is_owed_values;       /* The peer's next pull gets all values, with those whose `is_owed` is set. */
     uint8_t served[MQTT_HASH]; /* The peer's domain, once it has pulled on this connection. */
-    char cluster[MQTT_HASH];   /* The hash that the peer's cluster has if it is a site. */
+    char cluster[MQTT_HASH];   /* The hash that the peer has if it is a site or has an alias. */
     bool answers;              /* a round has been completed on this connection */
     /* The wants up to the serial `known` have been pulled. Each *round* pulls their changes after `since`. */
     uint64_t known, epoch, since;
@@ -83,10 +83,12 @@ struct mqtt_sync {
     struct delivery_service service; /* Must be the first member. */
     struct mqtt_account *account;
     struct net_loop *loop;
-    bool is_edge, is_hub, has_hub, has_one_hub, is_clustered;
-    char domain[MQTT_HASH + 1];
-    char former_domain[MQTT_HASH + 1]; /* On a site, the hash of the empty domain. Otherwise it is empty. */
-    pthread_mutex_t lock;              /* Guards `wants` and `serial`. */
+    bool is_edge, is_hub, has_hub, has_one_hub, is_clustered, may_extend_hub;
+    bool has_other_hub; /* A server that may extend a hub has met one that it does not. */
+    char plain[MQTT_HASH + 1], site[MQTT_HASH + 1]; /* The hashes of the domain, and of the site if any. */
+    /* The hash in the stamps, which is one of those two. It changes at most once, from the first. */
+    const char *_Atomic domain;
+    pthread_mutex_t lock; /* Guards `wants` and `serial`. */
     struct table wants;
     uint64_t serial;
     atomic_bool has_own_wants; /* every value that was published here has a want */

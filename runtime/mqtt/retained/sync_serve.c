@@ -131,10 +131,9 @@ static void start_answer(struct sync_peer *p, struct byte_reader r)
     if (asker.len == sizeof p->served)
         memcpy(p->served, asker.ptr, asker.len);
     p->answer.is_whole = since == 0 && !shares;
-    /* A cluster with a remote for the system account stamps and pulls without the name of its site. */
-    p->answer.is_followed =
-        has_marker(y, MQTT_TARGET_KNOWN, asker) ||
-        (!p->is_hub && has_marker(y, MQTT_TARGET_KNOWN, slice_make(p->cluster, sizeof p->cluster)));
+    /* A hub does not know its alias, and a cluster may not have taken the name of its site yet. */
+    p->answer.is_followed = has_marker(y, MQTT_TARGET_KNOWN, asker) ||
+                            has_marker(y, MQTT_TARGET_KNOWN, slice_make(p->cluster, sizeof p->cluster));
     p->answer.sent = 0;
     for (unsigned n = 0; reader_left(&r) > 0 && !r.bad && !shares && (since == 0 || since < end); n++) {
         slice filter = take_bytes(&r, take_uv(&r));

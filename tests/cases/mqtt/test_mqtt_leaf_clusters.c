@@ -466,8 +466,7 @@ static void a_cluster_with_a_second_hub_for_the_system_account_has_forwarding_qu
         subscribe_on_both_sides();
         publish_in_an_outage(kind % 2 * OTHER, 0, OTHER);
         CU_ASSERT(both_sides_get("12"));
-        if (kind < 2) /* Without a domain, the hub misses the retained values of an outage (MQTT-12). */
-            CU_ASSERT(a_new_subscriber_gets(1, 'f', "2") && a_new_subscriber_gets(OTHER, 'f', "2"));
+        CU_ASSERT(a_new_subscriber_gets(1, 'f', "2") && a_new_subscriber_gets(OTHER, 'f', "2"));
         sim_server_end(servers[4], SIM_END_KILL);
         sim_server_end(servers[0], SIM_END_KILL);
         run(10);
@@ -479,6 +478,125 @@ static void a_cluster_with_a_second_hub_for_the_system_account_has_forwarding_qu
         CU_ASSERT(both_sides_get("345"));
         end();
     }
+}
+
+/* ---- hubs without a domain ---- */
+
+#define SECOND_HUB(n)    "{url: \"nats://a:p@10.0.0." #n ":7422\", account: A}\n"
+#define AS_SECOND_HUB(n) "leafnodes { listen: \"10.0.0." #n ":7422\" }\n"
+
+/* The sessions of both sides have the same ID. */
+static void a_cluster_that_does_not_extend_its_system_hub_has_forwarding_queues(void)
+{
+    for (unsigned from = 0; from <= OTHER; from += OTHER) {
+        add_cluster("c", STORE("extension_hint: no_extend") ACCOUNTS, 1,
+                    "leafnodes { remotes: [" REMOTE("a", "A") REMOTE("s", "S") "] }\n");
+        add_server("", NO_DOMAIN ACCOUNTS AS_HUB);
+        run(15);
+        subscribe_and_leave(1, 's', SUBSCRIBE_T);
+        subscribe_and_leave(OTHER, 's', SUBSCRIBE_T);
+        run(15);
+        publish_in_an_outage(from, 0, OTHER);
+        CU_ASSERT(session_gets(1, 's', "12") && session_gets(OTHER, 's', "12"));
+        CU_ASSERT(a_new_subscriber_gets(1, 'f', "2") && a_new_subscriber_gets(OTHER, 'f', "2"));
+        end();
+    }
+}
+
+enum { SECOND_HUB_SERVER = 6 };
+
+/* Adds a cluster that extends its hub, which gets the streams, and a second hub. */
+static void extend_one_of_two_hubs(void)
+{
+    add_cluster("c", NO_DOMAIN ACCOUNTS, 7,
+                "leafnodes { remotes: [" REMOTE("a", "A") REMOTE("s", "S") SECOND_HUB(7) "] }\n");
+    add_cluster("h", NO_DOMAIN ACCOUNTS, 1, AS_HUB);
+    add_server("", NO_DOMAIN ACCOUNTS AS_SECOND_HUB(7));
+    run(15);
+    subscribe_and_leave(OTHER, 's', SUBSCRIBE_T);
+    subscribe_and_leave(SECOND_HUB_SERVER, 's', SUBSCRIBE_T);
+    run(15);
+    NEED(api_says(MESSAGES, "", "\"cluster\":{\"name\":\"h\""));
+}
+
+static void a_leader_in_the_extended_hub_forwards_to_a_second_hub(void)
+{
+    for (unsigned from = 0; from <= SECOND_HUB_SERVER; from += SECOND_HUB_SERVER) {
+        extend_one_of_two_hubs();
+        send_from(1, 1, '0');
+        for (unsigned i = 1; i < 3; i++)
+            sim_server_end(servers[i], SIM_END_KILL);
+        run(10);
+        publish_in_an_outage(from, 0, SECOND_HUB_SERVER);
+        CU_ASSERT(session_gets(0, 's', "012") && session_gets(SECOND_HUB_SERVER, 's', "012"));
+        CU_ASSERT(a_new_subscriber_gets(0, 'f', "2") && a_new_subscriber_gets(SECOND_HUB_SERVER, 'f', "2"));
+        end();
+    }
+}
+
+/* The member sees no marker while it is cut off, and its publisher's write waits for the store. */
+static void a_write_that_waits_for_the_extended_hub_reaches_the_second_hub_once(void)
+{
+    extend_one_of_two_hubs();
+    struct sim_client *c = log_in(0, 'p', false);
+    cut_off_from_hub(0, true);
+    run(1);
+    sim_client_put(c, SLICE_LIT("\x32\6\0\1t\0\1x"));
+    run(5);
+    cut_off_from_hub(0, false);
+    run(20);
+    CU_ASSERT(exchange(c, SLICE_EMPTY, PUBACK));
+    CU_ASSERT(session_gets(SECOND_HUB_SERVER, 's', "x"));
+    end();
+}
+
+/* The second remote is appended while the leaf node has a backlog for the first hub. */
+static void two_hubs_without_a_domain_have_a_queue_each(void)
+{
+    add_server("", NO_DOMAIN ACCOUNTS AS_SECOND_HUB(1));
+    add_server("", NO_DOMAIN ACCOUNTS AS_SECOND_HUB(2));
+    add_server("", SITE ACCOUNTS "leafnodes { remotes: [" SECOND_HUB(1) "] }\n");
+    for (unsigned i = 0; i < 3; i++)
+        subscribe_and_leave(i, 's', SUBSCRIBE_T);
+    run(15);
+    sim_cut(sim_server_host(servers[2]), sim_server_host(servers[0]), true);
+    send_from(2, 1, '0');
+    sim_server_end(servers[2], SIM_END_KILL);
+    sim_cut(sim_server_host(servers[2]), sim_server_host(servers[0]), false);
+    strcpy(strrchr(config, ']'), SECOND_HUB(2) "] }\n");
+    sim_server_again(servers[2], config);
+    run(20);
+    CU_ASSERT(session_gets(0, 's', "0") && session_gets(2, 's', "0"));
+    publish_in_an_outage(2, 2, 1);
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT(session_gets(i, 's', "12"));
+    send_from(0, 2, '3');
+    send_from(1, 2, '4');
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT(session_gets(i, 's', "34"));
+    end();
+}
+
+/* Such an offer would lead the hub's follower astray. */
+static void a_leaf_node_that_does_not_extend_its_hub_offers_it_no_bridge(void)
+{
+    char own[9] = "", site[9] = "";
+    hash_name8(SLICE_LIT("hub"), own);
+    hash_name8(SLICE_LIT("site"), site);
+    add_server("", JETSTREAM HUB);
+    add_server("", SITE LINK);
+    for (unsigned i = 0; i < 2; i++)
+        subscribe_and_leave(i, 's', SUBSCRIBE_T);
+    run(15);
+    struct sim_client *leaf = sim_peer_new(servers[0], 7422);
+    sim_client_send(leaf,
+                    "CONNECT {\"name\":\"x\",\"domain\":\"hub\"}\r\nLS+ $MQTT.bridges.%s %s00000000%s 1\r\n",
+                    own, site, own);
+    run(5);
+    NEED(!sim_client_is_closed(leaf));
+    send_from(1, 1, '1');
+    CU_ASSERT(session_gets(0, 's', "1"));
+    end();
 }
 
 /* The leaf nodes create the hub's streams, so their session records name no domain. In the second round they
@@ -515,6 +633,11 @@ static void a_member_without_jetstream_can_have_the_only_remote(void)
 }
 
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_cluster_that_does_not_extend_its_system_hub_has_forwarding_queues),
+    UNIT_TEST(a_leader_in_the_extended_hub_forwards_to_a_second_hub),
+    UNIT_TEST(a_write_that_waits_for_the_extended_hub_reaches_the_second_hub_once),
+    UNIT_TEST(two_hubs_without_a_domain_have_a_queue_each),
+    UNIT_TEST(a_leaf_node_that_does_not_extend_its_hub_offers_it_no_bridge),
     UNIT_TEST(a_super_cluster_without_a_domain_has_forwarding_queues),
     UNIT_TEST(a_cluster_with_a_remote_for_the_system_account_has_forwarding_queues),
     UNIT_TEST(a_cluster_with_a_second_hub_for_the_system_account_has_forwarding_queues),

@@ -259,7 +259,7 @@ static bool drop_site(void *forwarder, struct table_link *link)
 /* The source's deliveries take the bridge of the last `follow`, so another bridge needs another one. */
 static void choose_bridge(struct hosted_forwarder *f, struct source *s)
 {
-    if (s->account != NULL || !f->stream->shard->node->options.clustering.on)
+    if (s->account != NULL)
         return;
     const struct mqtt_bridge chosen = bridge_to(f, s->target + 1);
     if (memcmp(chosen.name, s->bridge.name, sizeof chosen.name) != 0)

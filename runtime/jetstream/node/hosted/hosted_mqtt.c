@@ -158,17 +158,26 @@ static struct queues_share smallest_share(void *ctx)
     return least;
 }
 
-typedef bool peer_feature_fn(const struct js_peer *);
+/* `own` is this server. */
+typedef bool peer_feature_fn(const struct js_peer *, const struct js_peer *own);
 
-static bool knows_queues(const struct js_peer *p)
+static bool knows_queues(const struct js_peer *p, const struct js_peer *own)
 {
+    (void)own;
     return p->is_midge;
 }
 
-/* Forwarding queues came with the same release as that consumer setting. */
-static bool knows_forwarding(const struct js_peer *p)
+/* The system account also shows the servers of a hub or leaf node that has its own JetStream. A single
+ * server without remotes announces no features. */
+static bool has_other_streams(const struct js_peer *p, const struct js_peer *own)
 {
-    return p->knows_backoff;
+    return p->jetstream && ((p->cluster.len == 0 && !p->is_midge) || !slice_eq(p->domain, own->domain));
+}
+
+/* Forwarding queues came with the same release as that consumer setting. */
+static bool knows_forwarding(const struct js_peer *p, const struct js_peer *own)
+{
+    return p->knows_backoff || has_other_streams(p, own);
 }
 
 /* Returns an online server whose release lacks the feature, or NULL. A server without JetStream counts too,
@@ -177,7 +186,7 @@ static const struct js_peer *find_older(const struct js_cluster *c, peer_feature
 {
     const struct js_peers *peers = c != NULL ? js_cluster_peers(c) : NULL;
     for (size_t i = 0; peers != NULL && i < peers->count; i++) {
-        if (peers->list[i].online && !knows(&peers->list[i]))
+        if (peers->list[i].online && !knows(&peers->list[i], peers->list))
             return &peers->list[i];
     }
     return NULL;
@@ -205,7 +214,7 @@ static bool all_servers_know(const struct hosted_stream *h, peer_feature_fn *kno
         js_group_status(g, &status);
     for (size_t i = 0; i < status.peers.count; i++) {
         const struct js_peer *p = js_peers_find(peers, status.peers.ids[i]);
-        if (p == NULL || !knows(p))
+        if (p == NULL || has_other_streams(p, peers->list) || !knows(p, peers->list))
             return false;
     }
     return find_older(c, knows) == NULL;
@@ -232,7 +241,7 @@ bool hosted_forward_has_older_server(const struct hosted_stream *h)
     const struct js_peers *peers = c != NULL ? js_cluster_peers(c) : NULL;
     for (size_t i = 0; peers != NULL && i < peers->count; i++) {
         const struct js_peer *p = &peers->list[i];
-        if (p->online && p->reported_at != 0 && !knows_forwarding(p))
+        if (p->online && p->reported_at != 0 && !knows_forwarding(p, peers->list))
             return true;
     }
     return false;

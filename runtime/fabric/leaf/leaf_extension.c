@@ -1,0 +1,122 @@
+/* Tells the hub whose JetStream a server extends from its other hubs, for MQTT's forwarding queues.
+ *
+ * A connection to that hub is an *extension*: both ends have the same $MQTT_msgs, whose leader may run on
+ * either side. So it carries the markers (delivery/mqtt_forward.h) and the bridges (delivery/mqtt_bridge.h).
+ * The dialling server decides this for the connection's lifetime, and says so in its CONNECT. If it later
+ * learns better, it dials again. */
+#include "fabric/leaf/leaf_private.h"
+
+#include "base/duration.h"
+
+#include <stdio.h>
+
+/* ---- the dialling server ---- */
+
+bool leaf_may_extend(const struct leaf_nodes *n)
+{
+    const struct leaf_options *o = &n->options;
+    return o->may_extend_hub && !n->has_met_other_domain &&
+           (o->is_apart == NULL || !o->is_apart(o->joins_ctx));
+}
+
+/* Returns whether the remote has the first address of the system account's. */
+static bool has_system_address(const struct leaf *f)
+{
+    const struct account *system = accounts_system(accounts_now(f->link.params->accounts));
+    const struct leaf_remote *own = leaf_remote_of(f);
+    bool same = false;
+    for (const struct leaf_dial *d = leaf_nodes_of(f)->dials; system != NULL && d != NULL; d = d->next) {
+        const struct leaf_remote *r = &d->remote;
+        for (size_t i = 0; slice_eq(r->account, system->name) && r->url_count > 0 && i < own->url_count; i++)
+            same |= slice_eq(own->urls[i].host, r->urls[0].host) && own->urls[i].port == r->urls[0].port;
+    }
+    return same;
+}
+
+static bool leads_to_system_hub(const struct leaf *f)
+{
+    return has_system_address(f) ||
+           (f->cluster[0] != '\0' && strcmp(f->cluster, leaf_nodes_of(f)->system_cluster) == 0) ||
+           leaf_has_system_link(f, delivery_on(f->link.params->delivery, f->link.conn.loop));
+}
+
+/* Only hubs without a domain can have the same one and yet another JetStream. */
+static bool is_extension(const struct leaf *f)
+{
+    const struct leaf_nodes *n = leaf_nodes_of(f);
+    return f->link.peer.spoke && f->hub_has_own_domain && leaf_may_extend(n) &&
+           (n->options.info.domain.len > 0 || leads_to_system_hub(f));
+}
+
+void leaf_extension_decide(struct leaf *f, slice domain)
+{
+    f->hub_has_own_domain = slice_eq(domain, leaf_nodes_of(f)->options.info.domain);
+    f->is_extension = is_extension(f);
+}
+
+/* A hub that has vanished from the system account may come back, so its connection stays an extension. A Go
+ * server has no forwarding queues to gain. */
+static void redial_misjudged(const struct leaf_nodes *n)
+{
+    for (const struct leaf_dial *d = n->dials; d != NULL; d = d->next) {
+        struct leaf *f = d->leaf;
+        if (f == NULL || f->principal.account == NULL || atomic_load(&f->principal.account->system))
+            continue;
+        if (f->is_extension ? f->peer_is_midge && !leaf_may_extend(n) : is_extension(f))
+            link_close(&f->link, "Client Closed");
+    }
+}
+
+void leaf_extension_meet_system_hub(struct leaf *f, slice domain)
+{
+    struct leaf_nodes *n = leaf_nodes_of(f);
+    if (!slice_eq(domain, n->options.info.domain))
+        n->has_met_other_domain = true;
+    snprintf(n->system_cluster, sizeof n->system_cluster, "%s", f->cluster);
+    redial_misjudged(n);
+}
+
+void leaf_extension_note_interest(const struct leaf *f, slice subject)
+{
+    if (f->link.dial != NULL && slice_starts(subject, SLICE_LIT("$SYS.REQ.SERVER.")) &&
+        atomic_load(&f->principal.account->system))
+        redial_misjudged(leaf_nodes_of(f));
+}
+
+/* ---- both ends ---- */
+
+/* The markers of accounts cross every connection within a domain. */
+bool leaf_extension_is_needed_for(slice subject)
+{
+    return slice_starts(subject, SLICE_LIT(MQTT_BRIDGES)) ||
+           mqtt_bridge_of(subject, MQTT_BRIDGE_OUT).len > 0 ||
+           (slice_starts(subject, SLICE_LIT(MQTT_FORWARDED)) &&
+            !slice_starts(subject, SLICE_LIT(MQTT_FORWARDED "a")));
+}
+
+static bool may_share_sessions(const struct leaf *f)
+{
+    return !leaf_withholds_mqtt_state(f, delivery_on(f->link.params->delivery, f->link.conn.loop),
+                                      SLICE_LIT(MQTT_HELLO), SLICE_EMPTY);
+}
+
+/* A user who may not call the API needs the system account's connection, which may come second. The peer
+ * repeats its interest only on a new connection. */
+static void await_system_link(void *leaf)
+{
+    struct leaf *f = leaf;
+    struct net_loop *l = f->link.conn.loop;
+    if (may_share_sessions(f))
+        link_close(&f->link, "Client Closed");
+    else
+        net_arm(l, &f->hub_timer, l->now + NS_PER_SECOND, await_system_link, f);
+}
+
+bool leaf_extension_refuses(struct leaf *f, slice subject)
+{
+    if (!leaf_extension_is_needed_for(subject) || (f->is_extension && may_share_sessions(f)))
+        return false;
+    if (f->is_extension)
+        await_system_link(f);
+    return true;
+}
