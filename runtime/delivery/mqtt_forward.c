@@ -101,7 +101,9 @@ void mqtt_put_copy_lines(slice hdr, unsigned keeps, struct byte_buf *out)
     }
 }
 
-static bool has_listener(struct delivery *d, struct account *a, bool counts_relay)
+enum { COUNTS_RELAY = 1, COUNTS_PEERS = 2 };
+
+static bool has_listener(struct delivery *d, struct account *a, unsigned counts)
 {
     bool found = false;
     if (d->depth + 1 >= DELIVERY_DEPTH_MAX)
@@ -111,7 +113,8 @@ static bool has_listener(struct delivery *d, struct account *a, bool counts_rela
     for (uint32_t i = 0; !found && i < r->plain_count; i++) {
         const struct sub *s = r->plain[i];
         found = delivery_kind(s) >= DELIVERY_SERVICE && slice_eq_str(sub_subject(s), "$MQTT.msgs.>") &&
-                !delivery_is_beyond_leaf(s) && (counts_relay || !mqtt_is_relay_hook(s));
+                !delivery_is_beyond_leaf(s) && ((counts & COUNTS_RELAY) || !mqtt_is_relay_hook(s)) &&
+                ((counts & COUNTS_PEERS) || delivery_kind(s) == DELIVERY_SERVICE);
     }
     d->depth--;
     return found;
@@ -119,12 +122,17 @@ static bool has_listener(struct delivery *d, struct account *a, bool counts_rela
 
 bool mqtt_store_listens(struct delivery *d, struct account *a)
 {
-    return has_listener(d, a, true);
+    return has_listener(d, a, COUNTS_RELAY | COUNTS_PEERS);
 }
 
 bool mqtt_store_has_leader(struct delivery *d, struct account *a)
 {
-    return has_listener(d, a, false);
+    return has_listener(d, a, COUNTS_PEERS);
+}
+
+bool mqtt_store_leads_here(struct delivery *d, struct account *a)
+{
+    return has_listener(d, a, 0);
 }
 
 static bool publish_copy(struct delivery *d, struct account *a, struct message copy)

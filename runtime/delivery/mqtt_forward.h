@@ -69,6 +69,8 @@ bool mqtt_relay_stored(struct delivery *d, struct account *a, const struct messa
 bool mqtt_store_listens(struct delivery *d, struct account *a);
 /* The same, without the relay. */
 bool mqtt_store_has_leader(struct delivery *d, struct account *a);
+/* Returns whether that leader runs on this server. */
+bool mqtt_store_leads_here(struct delivery *d, struct account *a);
 
 /* Returns the letters of a write's reply subject that name its publisher and number. Each attempt has the
  * same. Returns an empty slice if the subject has none. */

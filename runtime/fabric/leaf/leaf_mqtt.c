@@ -190,13 +190,20 @@ static slice hash_of_side(const struct leaf *f, char hash[MQTT_NAME_HASH])
     return slice_make(hash, MQTT_NAME_HASH);
 }
 
+/* Returns whether the peer's publishers write to a stream on this side, so that their mapped copies can be
+ * made from those writes. */
+static bool writes_here(const struct leaf *f, struct delivery *d)
+{
+    return f->is_mqtt_guest || (f->is_extension && mqtt_store_listens(d, f->principal.account));
+}
+
 /* Every server of a leaf cluster gets the live message, and the one that the hub has chosen makes the copy
  * (leaf_choice.c). */
 bool leaf_mqtt_copy_mapped(const struct leaf *f, struct delivery *d, const struct origin *from,
                            const struct message *m)
 {
     char hash[MQTT_NAME_HASH], line[sizeof MAPPED_FROM + MQTT_NAME_HASH + 3];
-    if (f->is_mqtt_guest) /* leaf_mqtt_copy_stored makes it, except for the subjects of the server. */
+    if (writes_here(f, d)) /* leaf_mqtt_copy_stored makes it, except for the subjects of the server. */
         return m->subject.ptr[0] != '$';
     if (from->choice == HUB_CHOSE_OTHER)
         return mqtt_relay_exists(d, f->principal.account);
@@ -230,12 +237,16 @@ bool leaf_mqtt_copy_stored(const struct leaf *f, struct delivery *d, slice sent,
 {
     const slice topic = mqtt_stored_topic(sent);
     slice unused;
-    if (topic.len == 0 || m->share == NULL || m->share->mappings == NULL || !mqtt_copy_is_announced(m->hdr))
+    if (!(f->is_mqtt_guest || f->is_extension) || topic.len == 0 || m->share == NULL ||
+        m->share->mappings == NULL || !mqtt_copy_is_announced(m->hdr))
         return true;
     const slice mapped = delivery_mapped(d, m->share, topic, d->depth + 1);
-    if (mapped.len == 0 || mqtt_copy_follows_mapping(m->share, topic, mapped) || !f->is_mqtt_guest ||
+    if (mapped.len == 0 || mqtt_copy_follows_mapping(m->share, topic, mapped) || !writes_here(f, d) ||
         codec_headers_get(m->hdr, SLICE_LIT(MAPPED_FROM), &unused) || leaf_mqtt_is_followed(f, d))
         return true;
+    /* Each server of a leaf cluster gets the write, and only the leader's stores it. */
+    if (f->choice_group[0] != '\0' && !mqtt_store_leads_here(d, f->principal.account))
+        return false;
     const bool is_awaited = mqtt_copy_is_confirmed(m->reply);
     struct byte_buf lines = {0};
     struct message copy = {.subject = mapped, .hdr = m->hdr, .data = m->data};

@@ -828,6 +828,53 @@ static void a_publisher_waits_for_the_mapped_copy_in_its_own_store(void)
     }
 }
 
+/* A leaf cluster extends the hub's JetStream. The side that maps has the streams, and the links lose the
+ * first attempt of a publisher on the other. */
+static void a_mapped_copy_is_repeated_in_an_extended_jetstream(void)
+{
+    for (unsigned kind = 0; kind < 4; kind++) {
+        const uint8_t qos = 1 + kind % 2;
+        const unsigned mapper = kind < 2 ? 0 : 3, publisher = 3 - mapper;
+        while (count < 5)
+            add_server(
+                "",
+                JETSTREAM
+                "system_account: S\nno_auth_user: a\n"
+                "accounts { S { users: [{user: s, password: p}] }\n"
+                "A { jetstream: on, users: [{user: a, password: p}]\n%s } }\n%s"
+                "cluster { name: %s, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }",
+                (count < 3) == (mapper == 0) ? "mappings { old: t }" : "",
+                count == 0  ? HUB
+                : count < 3 ? ""
+                            : "leafnodes { remotes: [{url: \"nats://s:p@10.0.0.1:7422\", account: S}\n"
+                              "{url: \"nats://a:p@10.0.0.1:7422\", account: A}] }\n",
+                count < 3 ? "hub" : "leaf", count + 1,
+                count == 0  ? 2u
+                : count < 3 ? 1u
+                            : 8 - count);
+        run(20);
+        subscribe_and_leave(mapper, 's', SUBSCRIBE_T);
+        struct sim_client *c = log_in(publisher, 'p', false), *awake = log_in(mapper + 1, 'a', false);
+        NEED(exchange(awake, SUBSCRIBE_T, SUBACK));
+        run(10);
+        publish(c, TO("old", 1), '1', 1);
+        if (qos == 2)
+            publish(c, TO("old", 2), '2', 1);
+        silence_link(3, true);
+        silence_link(4, true);
+        sim_client_put(c, qos == 2 ? PUBREL
+                                   : SLICE_LIT("\x32\x08\0\3old\0\1"
+                                               "2"));
+        run(1);
+        sim_reset(sim_server_host(servers[0]), sim_server_host(servers[4]));
+        silence_link(4, false);
+        replace_link(3);
+        CU_ASSERT(exchange(c, SLICE_EMPTY, qos == 2 ? PUBCOMP : PUBACK));
+        CU_ASSERT(receives(awake, "12") && receives(log_in(mapper, 's', true), "12"));
+        end();
+    }
+}
+
 /* The PubAck is lost, and the client repeats its PUBREL after the duplicate window. */
 static void a_late_release_makes_no_second_mapped_copy(void)
 {
@@ -893,6 +940,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_server_without_mqtt_retries_its_copies),
     UNIT_TEST(a_server_without_jetstream_knows_of_a_store_without_a_leader),
     UNIT_TEST(a_publisher_waits_for_the_mapped_copy_in_its_own_store),
+    UNIT_TEST(a_mapped_copy_is_repeated_in_an_extended_jetstream),
     UNIT_TEST(a_late_release_makes_no_second_mapped_copy),
     UNIT_TEST(a_republished_copy_is_stored_once_after_a_long_outage),
     UNIT_TEST(a_relay_without_mqtt_does_not_hold_back_old_wills),

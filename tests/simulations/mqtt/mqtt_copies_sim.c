@@ -40,6 +40,9 @@ static const struct setup {
     {"a mapping on one hub", MAPPING, {MQTT("") HUB, GUEST}},
     {"a mapping in a cluster", MAPPING, {MEMBER, MEMBER, MEMBER, GUEST}},
     {"a mapping on a member without MQTT", MAPPING, {HUB THREE, MEMBER, MEMBER, GUEST}},
+    {"a mapping in an extended JetStream",
+     MAPPING,
+     {MEMBER, MEMBER, MEMBER, MQTT("") STORE("hub, extension_hint: will_extend") LEAF(REMOTE("sys", "SYS"))}},
     {"a mapping and an import in a cluster", MAPPING_AND_IMPORT, {MEMBER, MEMBER, MEMBER, GUEST}},
 };
 

@@ -14,7 +14,7 @@
 
 #include "sim/sim_seeds.h"
 
-enum { MQTT_COPIES_SETUPS = 8 };
+enum { MQTT_COPIES_SETUPS = 9 };
 
 /* Runs one seed. Returns the violation, or NULL. */
 sim_run_fn mqtt_copies_sim;
