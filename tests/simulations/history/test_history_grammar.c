@@ -25,7 +25,7 @@ static const struct {
      "Only a consumer stores dead letters here, so each has a signature."},
     {"field *SnapshotRequest midge_runs",
      "It only adds random IDs to the reply; test_commands_replacing.py covers it."},
-    {"field *RedriveRequest without_letter", "pipeline.mjs covers it, after a purge of the dead letters."},
+    {"field *RedriveRequest without_letter", "jobs_sim.h draws it, also after a purge of the dead letters."},
     {"field * peer_id", "It is another spelling of the member peer."},
     {"field *StreamMoveRequest domain", "It only narrows the server's name."},
     {"field *StreamMoveRequest tags", "The event move uses the placement's tags instead."},

@@ -8,6 +8,8 @@
 
 enum { SERVERS = 4, ALL_SERVERS = (1 << SERVERS) - 1, JOBS = 30, ROUNDS = 4, PATIENCE_S = 90 };
 
+#define WITHOUT_LETTER "{\"without_letter\":true}"
+
 struct job {
     bool is_stored, is_finished;
     char ack[96]; /* the ack subject, while a worker has the job */
@@ -17,6 +19,8 @@ struct simulation {
     struct cluster_world w; /* first, for `take` */
     enum jobs_mode mode;
     bool is_queue, drains;
+    bool holds_jobs;     /* The stream keeps the original of every dead letter. */
+    const char *redrive; /* the body of the operator's redrives */
     struct job jobs[JOBS];
     unsigned hosts[2]; /* the servers of the jobs and of the dead letters, a bit for each */
     unsigned asked;
@@ -134,10 +138,14 @@ static void create(struct simulation *g)
              retentions[retention], max_age);
     create_stream(g, 'S', body);
     create_stream(g, 'D', "");
+    const unsigned max_deliver = 1 + draw(g, 3);
+    const char *setting = settings[draw(g, 4)];
+    g->holds_jobs = strstr(setting, "stop_key") != NULL && max_age == 0;
+    g->redrive = draw(g, 3) == 0 ? WITHOUT_LETTER : "";
     snprintf(body, sizeof body,
              "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"c\",\"ack_policy\":\"explicit\","
              "\"ack_wait\":5000000000,\"max_deliver\":%u,\"metadata\":{\"midge.dead_letter\":\"D\"%s}}}",
-             1 + draw(g, 3), settings[draw(g, 4)]);
+             max_deliver, setting);
     request(g, "CONSUMER.CREATE.S.c", body);
 }
 
@@ -187,7 +195,7 @@ static void play_round(struct simulation *g)
     if (works)
         work(g, 1);
     if (!works || draw(g, 2) == 0)
-        send_request(g, "CONSUMER.REDRIVE.S.c", "");
+        send_request(g, "CONSUMER.REDRIVE.S.c", g->redrive);
     world_pass_time(&g->w, sched_between(g->w.sched, MS, draw(g, 3) == 0 ? 3 * SECOND : 150 * MS));
     cut_power(g, cut);
     world_pass_time(&g->w, draw(g, 4) == 0 ? 20 * SECOND : 0);
@@ -195,6 +203,41 @@ static void play_round(struct simulation *g)
 }
 
 /* ---- the end ---- */
+
+/* Returns the number after a key such as "\"held\":", or 0 if the reply lacks it. */
+static unsigned number_in(const char *reply, const char *key)
+{
+    const char *at = strstr(reply, key);
+    return at != NULL ? (unsigned)strtoul(at + strlen(key), NULL, 10) : 0;
+}
+
+static unsigned count_held(struct simulation *g)
+{
+    return number_in(request(g, "CONSUMER.INFO.S.c", ""), "\"held\":");
+}
+
+/* Purges the dead letters, so that only `without_letter` brings the held jobs back. */
+static void redrive_without_letters(struct simulation *g)
+{
+    world_pass_time(&g->w, 30 * SECOND); /* The last deliveries time out, and their letters are stored. */
+    request(g, "STREAM.PURGE.D", "");
+    request(g, "CONSUMER.REDRIVE.S.c", ""); /* This completes a redrive that a power cut has interrupted. */
+    const unsigned held = count_held(g);
+    const char *plain = request(g, "CONSUMER.REDRIVE.S.c", "");
+    if (number_in(plain, "\"redriven\":") != 0 || number_in(plain, "\"without_letter\":") != held)
+        world_violation(&g->w, "%u jobs are held without a letter, but a redrive replies %.900s", held,
+                        plain);
+    if (count_held(g) != held)
+        world_violation(&g->w, "a plain redrive has changed the %u held jobs", held);
+    const char *all = request(g, "CONSUMER.REDRIVE.S.c", WITHOUT_LETTER);
+    if (number_in(all, "\"redriven\":") != held || number_in(all, "\"without_letter\":") != 0)
+        world_violation(&g->w, "%u jobs are held, but a redrive without letters replies %.900s", held, all);
+    jobs_totals.without_letter += held;
+    /* A power cut may undo the reply's effect under a sync interval, so the operator keeps the option. */
+    g->redrive = WITHOUT_LETTER;
+    cut_power(g, g->hosts[0]);
+    world_recover(&g->w);
+}
 
 static bool is_drained(struct simulation *g)
 {
@@ -213,7 +256,7 @@ static void drain(struct simulation *g)
             world_violation(&g->w, "the jobs do not drain: %.950s",
                             strstr(g->answer, "\"delivered\"") != NULL ? strstr(g->answer, "\"delivered\"")
                                                                        : g->answer);
-        request(g, "CONSUMER.REDRIVE.S.c", "");
+        request(g, "CONSUMER.REDRIVE.S.c", g->redrive);
         pull(g, 4 * JOBS);
         world_pass_time(&g->w, SECOND);
     }
@@ -237,6 +280,8 @@ const char *jobs_sim(uint64_t seed, FILE *log)
     publish(g);
     for (unsigned round = 0; round < ROUNDS && !g->w.failed; round++)
         play_round(g);
+    if (g->holds_jobs && !g->w.failed)
+        redrive_without_letters(g);
     drain(g);
     world_stop(&g->w);
     sim_server_free(g->w.servers[0]);

@@ -9,6 +9,8 @@
  *
  *   1. A worker has finished every job that was stored.
  *   2. Neither a queue nor the dead-letter stream keeps a message.
+ *   3. After a purge of the dead letters, a redrive counts the held jobs and leaves them, and one with
+ *      `without_letter` brings exactly those back.
  *
  * A seed determines the whole run. Single-threaded. */
 #ifndef SIM_JOBS_SIM_H
@@ -20,7 +22,7 @@ enum jobs_mode { JOBS_SYNCED, JOBS_WRITTEN, JOBS_INTERVAL, JOBS_WRITTEN_AND_INTE
 
 /* What all runs so far have seen, to show that they reach the cases that matter. */
 struct jobs_totals {
-    unsigned terminated, redriven;
+    unsigned terminated, redriven, without_letter;
 };
 extern struct jobs_totals jobs_totals;
 

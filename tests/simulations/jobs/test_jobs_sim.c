@@ -40,7 +40,7 @@ static const char *play_interval(uint64_t n, FILE *log)
 static void test_seeds(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(12, jobs_sim), 0);
-    CU_ASSERT(jobs_totals.terminated > 0 && jobs_totals.redriven > 0);
+    CU_ASSERT(jobs_totals.terminated > 0 && jobs_totals.redriven > 0 && jobs_totals.without_letter > 0);
 }
 
 static void test_an_unsynced_dead_letter_is_found(void)
