@@ -11,7 +11,7 @@ set(MIDGE_SHORT_TESTS
 
 # It leaves these to `./build.sh test all`.
 set(MIDGE_NOT_SHORT_TESTS
-    "scenarios_(cluster|timed)" "test_(growth|link_allocations|large_streams|guarantees|full_disk|no_room|volumes|narrow_links)"
+    "scenarios_(cluster|timed)" "test_(growth|link_allocations|large_streams|guarantees|full_disk|few_descriptors|no_room|volumes|narrow_links)"
     "test_cluster_(founding|meeting)")
 
 # Tests that only the soak run plays: repetitions of the scenarios, real faults, packages, and the Go server's timing.

@@ -311,7 +311,8 @@ static int lasting_sync(struct disk_file *file)
     if (rc < 0 || earlier < 0)
         d->shared.has_failed = true;
     end_call(f, false);
-    return rc < 0 ? rc : earlier;
+    /* A caller repeats an fsync that has lacked a descriptor, and would then miss the earlier error. */
+    return rc == 0 || (earlier < 0 && (rc == -EMFILE || rc == -ENFILE)) ? earlier : rc;
 }
 
 static int lasting_lock(struct disk_file *f)
@@ -602,6 +603,17 @@ size_t descriptors_held(struct disk *disk)
     size_t held = d->held;
     pthread_mutex_unlock(&d->lock);
     return held;
+}
+
+size_t descriptors_budget(struct disk *disk)
+{
+    struct budgeted_disk *d = budgeted_disk_of(disk);
+    if (d == NULL)
+        return SIZE_MAX;
+    pthread_mutex_lock(&d->lock);
+    size_t budget = d->budget;
+    pthread_mutex_unlock(&d->lock);
+    return budget;
 }
 
 struct disk *descriptors_inner(struct disk *disk)

@@ -21,6 +21,7 @@
 #define MEASURE_EACH  (64u << 10)       /* bytes of journal between two looks at the free space */
 #define FENCE_APART   INT64_C(10000000) /* ns */
 #define FENCE_BURST   100
+#define PINS_MIN      16 /* A group may pin so many files whatever the budget. */
 
 static void queue_init(struct job_queue *q)
 {
@@ -149,7 +150,7 @@ void storage_port_free(struct storage_port *p)
     free(p);
 }
 
-static void run_group(struct storage *st, struct storage_job *jobs);
+static void run_groups(struct storage *st, struct storage_job *jobs);
 static bool run_bulk_job(struct storage *st);
 
 void storage_begin_stop(struct storage_port *p)
@@ -173,7 +174,7 @@ int storage_close(struct storage *st)
     while (st->held.first != NULL)
         queue_push(&st->waiting, queue_take(&st->held));
     if (st->waiting.first != NULL)
-        run_group(st, queue_take_all(&st->waiting));
+        run_groups(st, queue_take_all(&st->waiting));
     storage_share_syncs(st);
     st->is_stopping = false;
     while (storage_close_released(st) || storage_empty_trash(st)) {
@@ -337,28 +338,36 @@ static int follow_journal(struct storage *st, struct storage_job *j)
     return rc;
 }
 
-/* A write that follows the journal cannot be refused any more, so its file gets a descriptor before. A large
- * group would exhaust the descriptors that way, so only its first files are pinned. */
-struct pins {
-    struct disk_file *files[16];
-    size_t count;
-};
-
-static int pin_late_write(struct pins *p, const struct storage_job *j)
+/* A write that follows the journal cannot be refused any more, so its file gets a descriptor before. A stop
+ * sends no replies, and must keep the last writes of all streams in one group. */
+static bool needs_pin(const struct storage_job *j)
 {
-    if (j->ahead.count == 0 || j->write_count == 0 || p->count == sizeof p->files / sizeof p->files[0])
+    return j->ahead.count > 0 && j->write_count > 0 && !j->writes[0].file->storage->is_stopping;
+}
+
+static int pin_late_write(const struct storage_job *j)
+{
+    if (!needs_pin(j) || j->writes[0].file->is_pinned)
         return 0;
     const int rc = descriptors_pin(j->writes[0].file->file);
-    if (rc == 0)
-        p->files[p->count++] = j->writes[0].file->file;
+    j->writes[0].file->is_pinned = rc == 0;
     return rc;
+}
+
+static void unpin_late_writes(const struct storage_job *j)
+{
+    for (; j != NULL; j = j->next) {
+        if (j->write_count > 0 && j->writes[0].file->is_pinned) {
+            j->writes[0].file->is_pinned = false;
+            descriptors_unpin(j->writes[0].file->file);
+        }
+    }
 }
 
 /* One sync for all: the group's bytes and edits go into the journal. Jobs that it cannot serve are left to
  * sync_each. */
 static void sync_by_journal(struct storage *st, struct storage_job *jobs)
 {
-    struct pins pins = {.count = 0};
     int rc = storage_ready_segment(st);
     uint64_t before = journal_size(st->journal);
     if (rc == 0) {
@@ -367,7 +376,7 @@ static void sync_by_journal(struct storage *st, struct storage_job *jobs)
     }
     for (struct storage_job *j = jobs; rc == 0 && j != NULL; j = j->next) {
         if (can_journal(j))
-            j->rc = pin_late_write(&pins, j);
+            j->rc = pin_late_write(j);
         if (can_journal(j))
             j->rc = storage_edits_list(st, &j->ahead);
         if (can_journal(j))
@@ -398,8 +407,7 @@ static void sync_by_journal(struct storage *st, struct storage_job *jobs)
             j->journaled = j->rc == 0;
         }
     }
-    while (pins.count > 0)
-        descriptors_unpin(pins.files[--pins.count]);
+    unpin_late_writes(jobs);
 }
 
 static void sync_each(struct storage_job *jobs, struct storage_file *files)
@@ -599,6 +607,22 @@ static void run_group(struct storage *st, struct storage_job *jobs)
         storage_retire_after_group(st);
 }
 
+/* Runs the jobs in order. They form one group, unless their pins would exceed the budget of descriptors. */
+static void run_groups(struct storage *st, struct storage_job *jobs)
+{
+    while (jobs != NULL) {
+        struct storage_job *group = jobs, **end = &group;
+        for (size_t pins = 0, most = PINS_MIN; *end != NULL; end = &(*end)->next) {
+            pins += needs_pin(*end);
+            if (pins > most && pins > (most = descriptors_budget(st->opt.disk)))
+                break;
+        }
+        jobs = *end;
+        *end = NULL;
+        run_group(st, group);
+    }
+}
+
 /* Waits for the clients that the last group has served, if that pays (gather.h). Under the lock. */
 static void gather_jobs(struct storage *st)
 {
@@ -632,8 +656,7 @@ bool storage_run(struct storage *st)
     struct storage_job *jobs = queue_take_all(&st->waiting);
     st->groups++;
     pthread_mutex_unlock(&st->lock);
-    if (jobs != NULL)
-        run_group(st, jobs);
+    run_groups(st, jobs);
     storage_shed_segments(st);
     storage_confirm_journal(st);
     bool closed = st->opt.wake_bulk == NULL && (storage_close_released(st) || storage_empty_trash(st));

@@ -228,6 +228,18 @@ bool storage_has_removal(struct storage *st, const char *path)
     return has;
 }
 
+bool storage_owes_removal(struct storage *st, const char *dir)
+{
+    struct storage_file *f = storage_edited_file(st, slice_str(dir), false);
+    if (f == NULL)
+        return false;
+    pthread_mutex_lock(&st->edit_lock);
+    const bool owes = f->edited.removed && f->edited.owed;
+    pthread_mutex_unlock(&st->edit_lock);
+    storage_file_unref(f);
+    return owes;
+}
+
 unsigned storage_removal_failures(struct storage *st)
 {
     return atomic_load(&st->removal_failures);

@@ -308,9 +308,10 @@ static int sync_file(struct storage_file *f, uint64_t ticket)
     if (rc < 0)
         return rc;
     rc = disk_sync(f->file);
-    if (rc == 0 && atomic_exchange(&f->vote_unsynced, false))
-        rc = sync_vote(f);
-    if (rc < 0)
+    if (rc == 0 && atomic_exchange(&f->vote_unsynced, false) && storage_lacks_descriptors(rc = sync_vote(f)))
+        f->vote_unsynced = true;
+    if (rc < 0 &&
+        !storage_lacks_descriptors(rc)) /* Without a descriptor no fsync has run, so none has failed. */
         note_suspect(st, &f->spare, rc);
     return rc;
 }
@@ -494,9 +495,12 @@ void storage_tick(struct storage *st, int64_t now)
     if (quiet < QUIET_DUE && atomic_compare_exchange_strong(&st->quiet, &quiet, quiet + 1) &&
         quiet + 1 == QUIET_DUE && st->opt.wake != NULL)
         st->opt.wake(st->opt.wake_ctx);
+    /* An erase waits for a ticket that is a tick old, so a failure may have stopped its steps. */
+    const bool is_overdue = !storage_has_shed(st, st->tick.shed_requested);
+    st->tick.shed_requested = atomic_load(&st->shed_requested);
     if (now >= st->tick.shed_after && atomic_exchange(&st->erased, false))
         st->tick.shed_after = now + ERASE_RETIRE_INTERVAL_NS;
-    else if (!is_oversized(st, now))
+    else if (!is_overdue && !is_oversized(st, now))
         return;
     st->tick.at_shed = st->journaled;
     atomic_store(&st->shed_due, true);

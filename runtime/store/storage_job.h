@@ -98,6 +98,9 @@ static inline bool storage_lacks_descriptors(int rc)
     return rc == -EMFILE || rc == -ENFILE;
 }
 
+/* [any thread] Returns true if the removal of that directory has failed, and the storage will repeat it. */
+bool storage_owes_removal(struct storage *, const char *dir);
+
 /* There is no storage thread: storage_submit has done the job when it returns. */
 bool storage_is_inline(const struct storage_port *);
 void storage_submit(struct storage_port *, struct storage_job *);

@@ -60,6 +60,7 @@ struct storage_file {
     /* The generation of the dirty list that the file joined last. It belongs to the thread of storage_run. */
     uint64_t listed;
     uint64_t group_ticket; /* The ticket of the writes that the running group syncs. */
+    bool is_pinned; /* The running group holds its descriptor. It belongs to the thread of storage_run. */
     /* The file is part of the running group. This field and the next two belong to the thread that runs the
      * store's job. */
     bool in_group;
@@ -151,7 +152,8 @@ struct storage {
         int64_t shed_after, review_after;
         /* The values of `journaled` at the last size review and when all segments were last dropped. */
         uint64_t at_review, at_shed;
-    } tick; /* belongs to storage_tick's thread */
+        uint64_t shed_requested; /* its value at the last tick */
+    } tick;                      /* belongs to storage_tick's thread */
     /* The seconds since the last group of the journal, up to QUIET_DONE; see storage_confirm_journal. */
     atomic_uint quiet;
     _Atomic uint64_t shed_requested, shed_done; /* the last tickets of storage_shed */

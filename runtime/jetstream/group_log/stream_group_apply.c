@@ -280,12 +280,14 @@ static void apply_remove(struct stream_group *g, const struct entry_remove *r, u
      * it. */
     if (r->seq > g->cursor && group_is_replaying(g))
         return;
-    if (stream_apply(g->stream, &e, now, &gone) == STREAM_BROKEN)
+    const bool is_broken = stream_apply(g->stream, &e, now, &gone) == STREAM_BROKEN;
+    if (is_broken)
         group_stop(g, STREAM_GROUP_BROKEN, "a message could not be removed");
     /* The store also overwrites a message that was removed before. */
     if (e.erase && r->seq > 0 && r->seq <= g->cursor && !group_note_erase(g, r->seq, index))
         group_stop(g, STREAM_GROUP_BROKEN, "an erase could not be recorded");
-    if (group_leads(g) && r->requester.client.len > 0)
+    /* The other replicas remove the message, and so does this one later, so a refusal would be false. */
+    if (!is_broken && group_leads(g) && r->requester.client.len > 0)
         g->sink.removed(g->sink.ctx, r, gone > 0 ? NULL : &why);
 }
 

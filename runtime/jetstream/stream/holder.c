@@ -29,7 +29,7 @@ bool stream_removal_may_fail(const struct stream *s)
     struct store_progress p;
     if (is_replicated(s)) /* The log repeats a removal that has been applied. */
         return false;
-    if (s->purges != NULL || s->removal != NULL)
+    if (s->purges != NULL || s->removal != NULL || s->postponed_removals > 0)
         return true;
     if (s->consumer_registry.holder->removal_mark == 0)
         return false;

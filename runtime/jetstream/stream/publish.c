@@ -218,7 +218,7 @@ void stream_set_leader(struct stream *s, bool leads, int64_t now)
 /* The log cannot change during a purge or a bulk removal, because only a part of it would be in the log. */
 bool stream_set_log(struct stream *s, struct stream_log log, int64_t now)
 {
-    if (s->purges != NULL || s->removal != NULL)
+    if (s->purges != NULL || s->removal != NULL || s->postponed_removals > 0)
         return false;
     if (log.propose == NULL &&
         (stream_set_policy(s, NULL) != STORE_OK || stream_resume_policy(s) != STORE_OK))

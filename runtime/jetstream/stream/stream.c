@@ -282,7 +282,7 @@ struct store *stream_end(struct stream *s)
 {
     struct store *store = s->store;
     s->ended = true;
-    purges_free(s);
+    removals_free(s);
     bulk_removal_end(s);
     long_work_cancel(&s->work);
     return store;
@@ -393,6 +393,7 @@ bool stream_roll_back(struct stream *s, int64_t now)
         return false;
     store_state(s->store, &st);
     history_undo(s, st.last);
+    removals_rewound(s, st.last);
     if (!is_replicated(s) && (!history_log_after_failure(s) || recover_rollups(s) != STORE_OK))
         return false;
     recover_last_id(s, st.last);
@@ -548,7 +549,7 @@ static void maintain(struct stream *s, int64_t now)
 {
     struct store_progress p;
     store_progress(s->store, &p);
-    if (p.written != s->maintained || s->consumer_registry.owes_sweep) {
+    if (p.written != s->maintained || s->consumer_registry.owes_sweep || s->postponed_removals > 0) {
         s->maintained = p.written;
         s->maintain_every = NS_PER_S;
         s->maintain_at = sooner(s->maintain_at, now + NS_PER_S);
@@ -560,6 +561,7 @@ static void maintain(struct stream *s, int64_t now)
     store_maintain(s->store, stream_wall(s, now));
     if (stream_roll_back(s, now))
         retention_retry(s);
+    removals_repeat(s, now);
     s->maintain_every = s->maintain_every < MAINTAIN_MAX ? s->maintain_every * 2 : MAINTAIN_MAX;
     s->maintain_at = now + s->maintain_every;
 }

@@ -170,10 +170,12 @@ struct stream {
     struct byte_buf after; /* removals deferred until the current batch is stored */
     struct long_work work; /* the chores, direct gets and listings that are under way */
     struct chore chores[CHORES];
-    struct bulk_removal *removal; /* bulk_removal.h; or NULL */
-    struct purge *purges;         /* running and queued purges, oldest first */
-    bool purging;                 /* a purge step is running: its removals are reported together */
-    unsigned on_request;          /* not 0 while a delete or a rollup removes messages, and no limit does */
+    struct bulk_removal *removal;             /* bulk_removal.h; or NULL */
+    struct purge *purges;                     /* running and queued purges, oldest first */
+    struct removal_request *removal_requests; /* all purges and deletes that have no reply yet */
+    size_t postponed_removals;                /* those of them that wait for descriptors */
+    bool purging;        /* a purge step is running: its removals are reported together */
+    unsigned on_request; /* not 0 while a delete or a rollup removes messages, and no limit does */
     struct fetcher *fetchers;
     size_t fetcher_count;
     bool fetched;
@@ -561,14 +563,19 @@ bool tiering_is_borrowed(const struct stream *);
 /* Writes the member midge_tier of a stream's state, if it has one. */
 void tiering_write(struct stream *, struct codec_json_writer *);
 
-/* ---- requests.c ---- */
+/* ---- removal_requests.c ---- */
 
 /* Removes a message and sets *removed. If nothing was removed, `why` receives the client's error. `why`
  * may be NULL. */
 enum store_rc remove_one(struct stream *, uint64_t seq, bool erase, struct js_failure *why, bool *removed);
 /* Takes one step of the oldest purge. Returns true if more work is ready. */
 bool purge_step(struct stream *, size_t budget, int64_t now);
-void purges_free(struct stream *);
+/* Makes another attempt at each postponed request. */
+void removals_repeat(struct stream *, int64_t now);
+/* Keeps the requests from removing the messages that will follow `last`. Call it after a rollback. */
+void removals_rewound(struct stream *, uint64_t last);
+/* Frees all requests without a reply. */
+void removals_free(struct stream *);
 
 /* ---- bulk_removal.c ---- */
 

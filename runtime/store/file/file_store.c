@@ -4,6 +4,7 @@
 #include "base/must.h"
 #include "store/file/write/notes.h"
 #include "store/meta_file.h"
+#include "store/room.h"
 #include "store/save_meta.h"
 #include "store/storage_hold.h"
 
@@ -11,6 +12,7 @@
 #include <sodium.h>
 #include <stdio.h>
 
+#define CREATION_BYTES (32u << 10) /* for a new store's directories, files and pages of the journal */
 /* A stop leaves so much reserved space to the next run, because returning it costs more than index.db. */
 #define RESERVE_KEPT (16u << 10)
 #define INDEX_LONG   (512u << 10)
@@ -258,6 +260,12 @@ static enum store_rc create_files(struct file_store *fs, slice meta)
     if (fs->encrypted &&
         !keyring_make(&fs->keys, fs_name(fs), fs->host.random, fs->host.random_ctx, &fs->meta_key, key))
         return STORE_NO_MEMORY;
+    /* A disk that fills up during the job may have no room to cancel it. A replica's group repeats it anyway.
+     */
+    struct storage *storage = storage_of(fs->host.port);
+    storage_check_space(storage);
+    if (!fs->repair.has_peers && !storage_can_spare(storage, CREATION_BYTES))
+        return STORE_NO_SPACE;
     /* The job repeats this. A mkdir that stalls here holds up no group. */
     (void)disk_mkdir(fs->host.disk, fs->dir);
     storage_edits_add(&edits, JOURNAL_MKDIR, fs->dir, NULL, STORAGE_PARENTS_MAX, SLICE_EMPTY);

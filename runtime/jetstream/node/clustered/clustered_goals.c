@@ -13,6 +13,7 @@
 #include "jetstream/node/clustered/copy_evidence.h"
 #include "jetstream/node/replica/group_member.h"
 #include "raft/rollback.h"
+#include "jetstream/stream/shortage.h"
 
 static const struct asset_group *group_of(const struct meta_change *m)
 {
@@ -311,11 +312,15 @@ static void report_failure(struct js_clustered *c, slice account, const struct j
 }
 
 /* Handles a goal that could not run. An assignment that is not revocable stays in the table, so this server
- * tries again. The client gets no error for an allocation failure, which is temporary. */
+ * tries again. The client gets no error for a lack of memory or descriptors, which is temporary. */
 static void run_failed(struct js_clustered *c, struct js_goal *g)
 {
     slice account = g->account->account->name;
-    bool absent = g->result == JS_GOAL_ABSENT, passes = !g->revocable && js_failure_is_memory(&g->failure);
+    /* The meta leader would refuse the client before it knows that it can revoke the creation. */
+    const bool lacks_descriptors = g->restored == NULL && js_failure_lacks_descriptors(&g->failure);
+    g->revocable &= !lacks_descriptors;
+    bool absent = g->result == JS_GOAL_ABSENT;
+    bool passes = lacks_descriptors || (!g->revocable && js_failure_is_memory(&g->failure));
     bool only_copy = g->result == JS_GOAL_FAILED && g->founds && g->replica->group.memory;
     if (!absent || !g->shared)
         log_about(c->node->options.log, LOG_WRN, log_consumer(account, g->name, g->consumer),
@@ -342,7 +347,7 @@ static void removal_ended(struct js_clustered *c, struct js_goal *g)
         js_api_stream_deleted(c->node->api, g->account->account->name, g->name, js_node_wall(c->node));
     if (g->shared && !g->led)
         drop_client(g);
-    else if (g->shared && g->result == JS_GOAL_FAILED && js_clustered_has_failed(c))
+    else if (g->assigned && g->result == JS_GOAL_FAILED)
         g->result = JS_GOAL_ENDED;
     if (of_stream)
         js_clustered_name_freed(g->account, g->name, g->created);

@@ -125,6 +125,7 @@ struct js_goal {
     struct js_open_job removal; /* The job that waits until the removal of `removed_dir` is durable. */
     char *removed_dir;
     bool holds_backlog;
+    bool creates_directory;    /* The stream's files go if it does not open. */
     unsigned removal_failures; /* The value of storage_removal_failures when the goal began. */
     struct js_goal *next_updating;
 };

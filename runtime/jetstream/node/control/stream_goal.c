@@ -1,3 +1,4 @@
+#include "base/sync_exemption.h"
 #include "jetstream/catalog/copies.h"
 #include "jetstream/directory/known_streams.h"
 #include "jetstream/node/consumers/hosted_consumer.h"
@@ -10,6 +11,32 @@
 #include "jetstream/stream/awaited_copies.h"
 #include "jetstream/stream/policy.h"
 #include "jetstream/stream/restored.h"
+#include "store/storage_job.h"
+
+/* Removes what a refused creation has left, so that no start finds a stream there. The journal's entry needs
+ * no descriptor, and holds even if the files cannot be removed yet. */
+static void remove_refused_files(const struct js_goal *g)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
+    const struct hosted_stream *h = g->stream;
+    struct storage_job job = {.dir = h->dir, .sync = true};
+    storage_edits_add(&job.edits, JOURNAL_REMOVE, h->dir, NULL, 1, SLICE_EMPTY);
+    const int rc = job.edits.error != 0 ? job.edits.error : storage_run_job(g->shard->host.port, &job);
+    storage_edits_free(&job.edits);
+    if (rc != 0 && !job.journaled)
+        log_err(g->shard->node->options.log, "JetStream could not delete \"%s\": %s", h->dir,
+                store_rc_text(files_rc(rc)));
+}
+
+/* Returns true if a client of a single server creates a stream, and nothing of value is in its directory. */
+static bool creates_directory(const struct js_goal *g)
+{
+    const struct js_node *n = g->shard->node;
+    const char *dir = g->stream->dir;
+    return g->client != NULL && n->clustered == NULL && g->restored == NULL && dir != NULL &&
+           !disk_is_link(n->root.disk, dir) &&
+           (root_lacks(&n->root, dir) || storage_owes_removal(n->root.storage, dir));
+}
 
 static void end(struct js_goal *g, enum js_goal_result result)
 {
@@ -22,6 +49,8 @@ static void end(struct js_goal *g, enum js_goal_result result)
                                    n->options.log);
     if (result == JS_GOAL_NOT_OPENED)
         hosted_stream_close(g->stream, false);
+    if (result == JS_GOAL_NOT_OPENED && g->creates_directory)
+        remove_refused_files(g);
     if (result != JS_GOAL_INTERRUPTED)
         g->stream->restored = NULL;
     g->opened(g, result);
@@ -144,6 +173,7 @@ bool stream_goal_reach(struct js_goal *g)
     if (ok && g->step == STREAM_GOAL_STORE) {
         bool refills = g->restored != NULL && g->config->storage != STORE_FILE;
         g->step = STREAM_GOAL_OPEN;
+        g->creates_directory = creates_directory(g);
         if (refills ? js_refill_begin(h, g->config, on_store, g, &g->failure)
                     : hosted_stream_slow_open(h, g->config, g->created, on_store, g))
             return true;

@@ -4,6 +4,7 @@
 #include "jetstream/node/control/removal.h"
 #include "jetstream/node/recovery/recovery.h"
 #include "jetstream/stream/policy.h"
+#include "store/storage_job.h"
 
 #define DELAY_FIRST NS_PER_SECOND
 #define DELAY_MOST  (30 * NS_PER_SECOND)
@@ -15,7 +16,8 @@ struct js_retry {
     bool removes;
     /* The failed goal holds the stream's retention, which is released after the removal. */
     bool holds_backlog;
-    uint64_t serial; /* For a consumer: the serial of its stream in the catalog. */
+    struct js_waiter *client; /* It gets its reply after the removal; or NULL. */
+    uint64_t serial;          /* For a consumer: the serial of its stream in the catalog. */
     uint8_t bytes[];
 };
 
@@ -56,17 +58,30 @@ static bool remove_again(const struct js_retry *r, bool unopened)
     return true;
 }
 
+static bool removes_asset(const struct js_retry *r, const struct js_account *a, slice stream, slice consumer)
+{
+    return r->removes && r->account == a && slice_eq(r->name.stream, stream) &&
+           slice_eq(r->name.consumer, consumer);
+}
+
+static void finish(struct js_retry *r)
+{
+    if (r->client != NULL)
+        js_waiter_return(r->client);
+    free(r);
+}
+
 bool js_retry_free_name(struct js_account *a, slice stream, slice consumer)
 {
-    for (struct js_retry **at = &a->node->retries.first, *r; (r = *at) != NULL; at = &r->next) {
-        if (!r->removes || r->account != a || !slice_eq(r->name.stream, stream) ||
-            !slice_eq(r->name.consumer, consumer))
+    for (struct js_retry **at = &a->node->retries.first, *r; (r = *at) != NULL;) {
+        if (!removes_asset(r, a, stream, consumer)) {
+            at = &r->next;
             continue;
+        }
         if (!remove_again(r, true))
             return false;
         *at = r->next;
-        free(r);
-        break;
+        finish(r);
     }
     return true;
 }
@@ -96,7 +111,7 @@ static void run_all(void *ctx)
     for (struct js_retry *r; (r = next) != NULL;) {
         next = r->next;
         if (r->removes ? remove_again(r, false) : js_load_again(r->account, r->name.stream))
-            free(r);
+            finish(r);
         else
             schedule(n, r);
     }
@@ -135,9 +150,28 @@ void js_retry_removal(const struct js_goal *g)
     r->serial = has_stream ? s->serial : 0;
 }
 
+bool js_retry_take_delete(struct js_account *a, struct js_task *t, enum store_rc rc)
+{
+    if (!storage_lacks_descriptors(files_errno(rc)))
+        return false;
+    struct js_retry *r = a->node->retries.first;
+    while (r != NULL && (r->client != NULL || !removes_asset(r, a, t->stream, t->consumer)))
+        r = r->next;
+    if (r == NULL && t->consumer.len == 0)
+        r = add(a, t->stream, SLICE_EMPTY);
+    if (r == NULL)
+        return false;
+    r->removes = true;
+    r->client = js_waiter_new(a->node, t);
+    return true;
+}
+
 void js_retries_stop(struct js_node *n)
 {
     net_disarm(n->api_loop, &n->retries.timer);
-    for (struct js_retry *r; (r = n->retries.first) != NULL; free(r))
+    for (struct js_retry *r; (r = n->retries.first) != NULL; free(r)) {
         n->retries.first = r->next;
+        if (r->client != NULL)
+            js_waiter_free(r->client); /* The API frees the task when it ends. */
+    }
 }

@@ -49,6 +49,8 @@ static void on_delete_finished(struct js_goal *g)
 {
     if (g->result == JS_GOAL_ABSENT && g->consumer.len > 0)
         forget_missing_consumer(g);
+    if (g->result == JS_GOAL_FAILED && js_retry_take_delete(g->account, g->ctx, g->rc))
+        return;
     const struct js_task_result result = {.failure = g->result == JS_GOAL_ENDED ? NULL : &g->failure,
                                           .elsewhere = g->result == JS_GOAL_INTERRUPTED};
     js_api_done(g->ctx, &result, js_node_wall(g->account->node));
@@ -75,6 +77,8 @@ static void start_delete(struct js_account *a, struct js_task *t)
     enum store_rc rc =
         t->kind == JS_STREAM_DELETE && t->stream.len > 0 ? js_remove(a->node, &offline) : STORE_NOT_FOUND;
     struct js_failure why = {0};
+    if (js_retry_take_delete(a, t, rc))
+        return;
     if (rc == STORE_NOT_FOUND && t->kind == JS_STREAM_DELETE && !slice_eq_str(t->stream, "*") &&
         js_load_has_failed(a, t->stream))
         rc = STORE_OK; /* Its directory was missing. */

@@ -4,6 +4,7 @@
 #include "base/must.h"
 #include "base/turn_work.h"
 #include "store/file/write/notes.h"
+#include "store/repeat.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -479,4 +480,31 @@ enum store_rc fs_remove(struct store *s, uint64_t seq, enum store_remove_how how
         rc = fs_record_removals(fs);
     *removed = rc == STORE_OK;
     return rc;
+}
+
+enum store_rc store_recover_now(struct store *s)
+{
+    if (s->kind != STORE_FILE || fs_of(s)->closed || fs_of(s)->failed == STORE_OK)
+        return STORE_OK;
+    return fs_reload(fs_of(s));
+}
+
+enum store_rc store_erase_removed(struct store *s, uint64_t seq)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
+    if (s->kind != STORE_FILE || fs_of(s)->encrypted)
+        return STORE_OK;
+    struct file_store *fs = fs_of(s);
+    /* The last attempt may have replaced the block or unlinked its summary, and failed to sync that. */
+    enum store_rc rc = files_rc(disk_sync_dir(fs->host.disk, fs->msgs));
+    const size_t i = block_position(fs, seq);
+    fs_drop_index(fs);
+    fs_changed(fs); /* The watermark also waits for the unlink of a block that the reload has dropped. */
+    if (rc != STORE_OK || i == fs->block_count || fs->blocks[i]->base > seq)
+        return rc;
+    struct block *b = fs->blocks[i];
+    rc = prepare_erase(fs, b);
+    if (rc == STORE_OK)
+        rc = fs_record_removals(fs);
+    return rc == STORE_OK ? block_erase(b, seq) : rc;
 }
