@@ -401,13 +401,13 @@ static void the_copy_of_a_sourced_message_survives_its_server(void)
     }
 }
 
-static void limit_messages(int most)
+static void limit(const char *key, int most)
 {
     char body[160];
     snprintf(body, sizeof body,
              "{\"name\":\"$MQTT_msgs\",\"subjects\":[\"$MQTT.msgs.>\"],\"retention\":\"interest\","
-             "\"discard\":\"new\",\"max_msgs\":%d}",
-             most);
+             "\"discard\":\"new\",\"%s\":%d}",
+             key, most);
     NEED(api_says("$JS.API.STREAM.UPDATE.$MQTT_msgs", body, "\"created\""));
 }
 
@@ -421,13 +421,13 @@ static void a_single_server_keeps_the_copies_of_sourced_messages(void)
         subscribe_and_leave(0, 's', SUBSCRIBE_T);
         create_republishing_source(1);
         struct sim_client *nats = sim_client_new(servers[0], true);
-        limit_messages(1);
+        limit("max_msgs", 1);
         for (unsigned n = 0; n < MANY; n++)
             sim_client_send(nats, "HPUB in 25 26\r\nNATS/1.0\r\nNmqtt-Pub:1\r\n\r\nm\r\n");
         run(crashes ? 1 : 300);
         if (crashes)
             crash();
-        limit_messages(-1);
+        limit("max_msgs", -1);
         run(crashes ? 10 : 70);
         CU_ASSERT(api_says(MESSAGES, "{\"subjects_filter\":\">\"}", "\"$MQTT.msgs.t\":300,"));
         run(200);
@@ -482,7 +482,7 @@ static void the_copies_of_a_batch_survive_their_server(void)
         struct sim_client *nats = sim_client_new(servers[0], true);
         run(10);
         if (replicas == 1) {
-            limit_messages(1);
+            limit("max_msgs", 1);
         } else {
             move_leader("R", 2);
             move_leader("$MQTT_sess", 0);
@@ -495,7 +495,7 @@ static void the_copies_of_a_batch_survive_their_server(void)
         NEED(api_says("$JS.API.STREAM.INFO.R", "", "\"messages\":3,"));
         if (replicas == 1) {
             crash();
-            limit_messages(-1);
+            limit("max_msgs", -1);
         } else {
             sim_server_end(servers[2], SIM_END_KILL);
         }
@@ -787,6 +787,7 @@ static void a_server_without_jetstream_knows_of_a_store_without_a_leader(void)
     run(10);
     move_leader("$MQTT_msgs", 1);
     sim_server_end(servers[1], SIM_END_KILL);
+    sim_reset(sim_server_host(servers[3]), sim_server_host(servers[1]));
     sim_server_run(servers[0], SECOND / 100);
     publish(c, TO("old", 1), 'm', 1);
     run(20);
@@ -794,7 +795,7 @@ static void a_server_without_jetstream_knows_of_a_store_without_a_leader(void)
     end();
 }
 
-/* The relay waits for room when the message comes, and the hub crashes right after the acknowledgement. */
+/* The stream has room for the message, but not for the longer headers of its copy. Then the hub crashes. */
 static void a_publisher_waits_for_the_mapped_copy_in_its_own_store(void)
 {
     char hub[sizeof config];
@@ -804,26 +805,19 @@ static void a_publisher_waits_for_the_mapped_copy_in_its_own_store(void)
         add_server("js_domain: hub", LINK);
         run(3);
         subscribe_and_leave(0, 's', SUBSCRIBE_T);
-        struct sim_client *c = log_in(1, 'p', false), *refused = log_in(1, 'r', false);
-        publish(c, TO("t", 1), '1', 1);
+        struct sim_client *c = log_in(1, 'p', false);
         if (qos == 2)
-            publish(c, TO("old", 2), '3', 1);
-        limit_messages(1);
-        sim_client_put(refused, SLICE_LIT("\x32\x08\0\3old\0\1"
-                                          "2"));
+            publish(c, TO("old", 2), 'm', 1);
+        limit("max_bytes", qos == 1 ? 100 : 125);
+        sim_client_put(c, qos == 2 ? PUBREL : SLICE_LIT("\x32\x08\0\3old\0\1m"));
         run(3);
-        sim_client_close(refused);
-        run(3);
-        limit_messages(-1);
-        NEED(exchange(c,
-                      qos == 2 ? PUBREL
-                               : SLICE_LIT("\x32\x08\0\3old\0\1"
-                                           "3"),
-                      qos == 2 ? PUBCOMP : PUBACK));
+        CU_ASSERT(sim_client_received(c).len == 0 && !sim_client_is_closed(c));
         sim_server_end(servers[0], SIM_END_KILL);
         sim_server_again(servers[0], hub);
-        run(10);
-        CU_ASSERT(receives(log_in(0, 's', true), "123"));
+        limit("max_bytes", -1);
+        replace_link(1);
+        CU_ASSERT(exchange(c, SLICE_EMPTY, qos == 2 ? PUBCOMP : PUBACK));
+        CU_ASSERT(receives(log_in(0, 's', true), "m"));
         end();
     }
 }
