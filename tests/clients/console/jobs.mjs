@@ -355,7 +355,8 @@ export async function messaging(user, site) {
     await user.sees('only while the importing account has a matching subscriber', '.trace');
     await user.fill({ to: '$JS.API.INFO' });
     await user.click('Send');
-    await user.sees('the server itself', '.trace');
+    // In a cluster, a request reaches the API through an import of the system account, which no trace follows.
+    await user.sees(site.replicas > 1 ? 'to account $SYS as $JS.API.INFO' : 'the server itself', '.trace');
     await site.run('midge stream add FULL --subjects full --max-msgs 1 --discard new && midge pub -Jq full x');
     await user.fill({ to: 'full' });
     await user.click('Send');
