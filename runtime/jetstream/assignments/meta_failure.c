@@ -1,5 +1,6 @@
 /* Writes a server's report that it could not run an assignment, and decides what becomes of that asset. */
 #include "base/duration.h"
+#include "base/must.h"
 #include "jetstream/api/api.h"
 #include "jetstream/assignments/meta_lead_private.h"
 #include "jetstream/config/document.h"
@@ -46,11 +47,12 @@ static void consumer_failed(struct meta_lead *l, const struct asset_stream *s, c
     struct js_failure why = {0};
     if (a == NULL || is_for_another(r, a->created))
         return;
-    if (a->reply.len > 0)
-        reply(ctx, a->reply, r->response);
+    char *to = must_text(a->reply.ptr, a->reply.len); /* The delete frees the assignment. */
     const struct meta_request ask = {&a->client, SLICE_EMPTY, SLICE_EMPTY, now, SLICE_EMPTY};
-    if (!r->is_update && is_young(a->created, now))
-        meta_lead_delete_consumer(l, &ask, r->stream, r->consumer, &why);
+    const bool revokes = !r->is_update && is_young(a->created, now);
+    if ((!revokes || meta_lead_delete_consumer(l, &ask, r->stream, r->consumer, &why)) && to[0] != '\0')
+        reply(ctx, slice_str(to), r->response);
+    free(to);
 }
 
 static void stream_failed(struct meta_lead *l, const struct asset_stream *s, const struct result *r,
@@ -61,12 +63,14 @@ static void stream_failed(struct meta_lead *l, const struct asset_stream *s, con
     if (is_for_another(r, a->created) ||
         (r->restore_response.len > 0 && a->restore_state.len == 0 && !r->has_created))
         return;
-    if (a->reply.len > 0)
-        reply(ctx, a->reply, r->create_response.len > 0 ? r->create_response : r->restore_response);
+    char *to = must_text(a->reply.ptr, a->reply.len); /* The delete frees the assignment. */
     const struct meta_request ask = {&a->client, SLICE_EMPTY, SLICE_EMPTY, now, SLICE_EMPTY};
     /* An adopted stream has data and no request, and must outlive a failure to open it. */
-    if (r->restore_response.len > 0 || (!r->is_update && a->subject.len > 0 && is_young(a->created, now)))
-        meta_lead_delete_stream(l, &ask, r->stream, &why);
+    const bool revokes =
+        r->restore_response.len > 0 || (!r->is_update && a->subject.len > 0 && is_young(a->created, now));
+    if ((!revokes || meta_lead_delete_stream(l, &ask, r->stream, &why)) && to[0] != '\0')
+        reply(ctx, slice_str(to), r->create_response.len > 0 ? r->create_response : r->restore_response);
+    free(to);
 }
 
 void meta_lead_assignment_failed(struct meta_lead *l, slice body, int64_t now, meta_reply_fn reply, void *ctx)

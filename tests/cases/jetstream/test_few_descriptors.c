@@ -238,6 +238,27 @@ static void late_purge_spares_later_messages(void)
     CU_ASSERT(late > 0);
 }
 
+/* The shortage outlasts the time for which an erase waits for other replicas. */
+static void erase_waits_for_its_own_journal(void)
+{
+    unsigned late = 0;
+    for (unsigned i = 0; i < 2 * 16; i++) {
+        open_filled(&(struct setup){"", "", 1}, 1 + i % 2);
+        run_out(i / 2, 0);
+        const unsigned inbox = sim_conn_send_api(&conn, "STREAM.MSG.DELETE.S", "{\"seq\":14}");
+        int error = error_in(inbox, 10 * RIG_SECOND, NULL);
+        end_shortage(HEALS);
+        if (error == SIM_NO_REPLY) {
+            late++;
+            error = error_in(inbox, 10 * RIG_SECOND, NULL);
+        }
+        CU_ASSERT_NOT_EQUAL(error, SIM_NO_REPLY);
+        CU_ASSERT_EQUAL(volume_has(rig.servers[0], "/data", "message-14-"), error != 0);
+        close_rig();
+    }
+    CU_ASSERT(late > 0);
+}
+
 /* ---- many streams in one group commit ---- */
 
 static void publishes_to_many_streams(void)
@@ -343,6 +364,45 @@ static void creations_and_deletes(void)
     }
 }
 
+static bool has_any_disk_failed(void)
+{
+    uint64_t faults = 0;
+    for (unsigned i = 0; i < rig.count; i++)
+        faults += sim_disk_counts(sim_server_disk(rig.servers[i]))->faults;
+    return faults > 0;
+}
+
+/* A member cannot create the directory, and the meta leader cannot commit the revocation for a second. */
+static void refusal_follows_the_revocation(void)
+{
+    static const struct change creations[] = {
+        {"STREAM.CREATE.NEW", "{\"name\":\"NEW\"}", "STREAM.INFO.NEW", true},
+        {"CONSUMER.CREATE.S.NEW", DURABLE("NEW"), "CONSUMER.INFO.S.NEW", true}};
+    for (size_t i = 0; i < 2 * COUNT(creations); i++) {
+        const struct change *c = &creations[i / 2];
+        rig_open(&rig, 1 + i, 3, "");
+        CU_ASSERT_FATAL(rig_await(&rig, 0, API "STREAM.CREATE.S", "{\"name\":\"S\"}", "\"created\"") &&
+                        rig_lead_meta(&rig, 0));
+        sim_conn_open(&conn, rig.servers[0], false);
+        for (unsigned k = 0; k < rig.count; k++)
+            sim_disk_fail(
+                sim_server_disk(rig.servers[k]),
+                (struct sim_disk_rule){.ops = SIM_OP(SIM_MKDIR), .path = "*NEW*", .error = -EACCES});
+        const unsigned inbox = sim_conn_send_api(&conn, c->endpoint, c->body);
+        for (unsigned step = 0; step < 100000 && !has_any_disk_failed(); step++)
+            rig_run(&rig, RIG_MS / 100);
+        for (unsigned k = 1; k < rig.count; k++)
+            rig_stall(&rig, 0, k, true);
+        CU_ASSERT_EQUAL(error_in(inbox, RIG_SECOND, NULL), SIM_NO_REPLY);
+        for (unsigned k = 1; k < rig.count; k++)
+            rig_stall(&rig, 0, k, false);
+        const int error = error_in(inbox, 3 * RIG_SECOND, NULL);
+        CU_ASSERT(error != 0 && error != SIM_NO_REPLY);
+        CU_ASSERT_EQUAL(existence(c), 0);
+        close_rig();
+    }
+}
+
 /* Another program leaves less and less of the disk, at last also the server's reserve. */
 static void creation_on_a_full_disk(void)
 {
@@ -364,15 +424,11 @@ static void creation_on_a_full_disk(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(removals_of_a_plain_stream),
-    UNIT_TEST(removals_of_an_encrypted_stream),
-    UNIT_TEST(removals_of_a_compressed_stream),
-    UNIT_TEST(removals_with_a_sync_interval),
-    UNIT_TEST(removals_of_a_replicated_stream),
-    UNIT_TEST(removals_of_compressed_and_encrypted_replicas),
-    UNIT_TEST(late_purge_spares_later_messages),
-    UNIT_TEST(publishes_to_many_streams),
-    UNIT_TEST(creations_and_deletes),
-    UNIT_TEST(creation_on_a_full_disk),
+    UNIT_TEST(removals_of_a_plain_stream),       UNIT_TEST(removals_of_an_encrypted_stream),
+    UNIT_TEST(removals_of_a_compressed_stream),  UNIT_TEST(removals_with_a_sync_interval),
+    UNIT_TEST(removals_of_a_replicated_stream),  UNIT_TEST(removals_of_compressed_and_encrypted_replicas),
+    UNIT_TEST(late_purge_spares_later_messages), UNIT_TEST(erase_waits_for_its_own_journal),
+    UNIT_TEST(publishes_to_many_streams),        UNIT_TEST(creations_and_deletes),
+    UNIT_TEST(refusal_follows_the_revocation),   UNIT_TEST(creation_on_a_full_disk),
 };
 UNIT_MAIN("a lack of descriptors", tests)

@@ -312,11 +312,6 @@ void js_clustered_task(void *node, struct js_task *t)
 
 /* ---- reports ---- */
 
-static void reply_to_client(void *clustered, slice to, slice body)
-{
-    js_clustered_publish(clustered, to, SLICE_EMPTY, body);
-}
-
 void js_clustered_report(struct js_clustered *c, slice subject, slice body)
 {
     JS_ASSERT_API_LOOP(c->node);
@@ -340,7 +335,7 @@ void js_clustered_report(struct js_clustered *c, slice subject, slice body)
         ok = meta_lead_expire_consumer(c->lead, body, &why);
     else if (slice_eq_str(what, "STREAM.ASSIGNMENT.RESULT") ||
              slice_eq_str(what, "CONSUMER.ASSIGNMENT.RESULT"))
-        meta_lead_assignment_failed(c->lead, body, now, reply_to_client, c);
+        meta_lead_assignment_failed(c->lead, body, now, js_clustered_reply_after_commit, c);
     if (!ok)
         log_err(c->node->options.log, "JetStream cluster leader: %s", why.text);
 }

@@ -1,6 +1,7 @@
 #include "jetstream/node/clustered/clustered_deferred.h"
 
 #include "base/must.h"
+#include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_decide.h"
 #include "jetstream/node/clustered/clustered_meta.h"
 #include "jetstream/node/clustered/clustered_query.h"
@@ -11,7 +12,8 @@
 struct clustered_deferred {
     struct clustered_deferred *next;
     struct js_clustered *clustered;
-    struct js_task *task;
+    struct js_task *task;   /* NULL for a held reply */
+    char *to, *reply;       /* the subject and JSON body of a held reply */
     struct net_timer timer; /* fires at the deadline, or in the turn after a change */
     int64_t deadline;
     enum js_error outcome; /* For a delete, the result to reply with after the commit. */
@@ -55,13 +57,20 @@ static void complete_proposal(struct js_clustered *c, struct js_task *t, bool co
         js_api_done(t, &(struct js_task_result){.elsewhere = !committed}, js_node_wall(c->node));
 }
 
+static void free_held(struct clustered_deferred *e)
+{
+    free(e->to);
+    free(e->reply);
+    free(e);
+}
+
 static void review_held_task(void *ctx)
 {
     struct clustered_deferred *e = ctx;
     struct js_clustered *c = e->clustered;
     struct js_task *t = e->task;
     struct net_loop *l = c->node->api_loop;
-    bool deletes = t->kind == JS_STREAM_DELETE || t->kind == JS_CONSUMER_DELETE;
+    bool deletes = t != NULL && (t->kind == JS_STREAM_DELETE || t->kind == JS_CONSUMER_DELETE);
     bool leads = c->lead != NULL && c->log->led_since == e->led_since;
     bool uncommitted = deletes ? has_target(c->table, t) && !has_target(js_clustered_table(c), t)
                                : leads && c->log->committed < e->proposal;
@@ -70,13 +79,17 @@ static void review_held_task(void *ctx)
         return;
     }
     SLIST_UNLINK(&c->deferred, e, next);
-    if (deletes)
+    if (t == NULL) {
+        if (leads && !uncommitted)
+            js_clustered_publish(c, slice_str(e->to), SLICE_EMPTY, slice_str(e->reply));
+    } else if (deletes) {
         complete_delete(c, t, e->outcome);
-    else if (e->proposal > 0)
+    } else if (e->proposal > 0) {
         complete_proposal(c, t, leads && !uncommitted);
-    else
+    } else {
         js_clustered_task(c->node, t);
-    free(e);
+    }
+    free_held(e);
 }
 
 /* Holds the task until `deadline` at the latest. */
@@ -118,15 +131,31 @@ void js_clustered_complete_delete(struct js_clustered *c, struct js_task *t, enu
         hold(c, t, c->node->api_loop->now + TIMEOUT, outcome);
 }
 
-void js_clustered_confirm(struct js_clustered *c, struct js_task *t)
+static void hold_until_commit(struct js_clustered *c, struct js_task *t)
 {
-    if (c->log->committed == c->log->proposed) {
-        complete_proposal(c, t, true);
-        return;
-    }
     hold(c, t, c->node->api_loop->now + TIMEOUT, JS_OK);
     c->deferred->proposal = c->log->proposed;
     c->deferred->led_since = c->log->led_since;
+}
+
+void js_clustered_confirm(struct js_clustered *c, struct js_task *t)
+{
+    if (c->log->committed == c->log->proposed)
+        complete_proposal(c, t, true);
+    else
+        hold_until_commit(c, t);
+}
+
+void js_clustered_reply_after_commit(void *clustered, slice to, slice body)
+{
+    struct js_clustered *c = clustered;
+    if (c->log->committed == c->log->proposed) {
+        js_clustered_publish(c, to, SLICE_EMPTY, body);
+        return;
+    }
+    hold_until_commit(c, NULL);
+    c->deferred->to = must_text(to.ptr, to.len);
+    c->deferred->reply = must_text(body.ptr, body.len);
 }
 
 void js_clustered_wake_deferred(void *clustered)
@@ -145,6 +174,6 @@ void js_clustered_drop_deferred(struct js_clustered *c)
         struct clustered_deferred *e = c->deferred;
         c->deferred = e->next;
         net_disarm(c->node->api_loop, &e->timer);
-        free(e);
+        free_held(e);
     }
 }

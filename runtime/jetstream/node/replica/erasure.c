@@ -8,7 +8,7 @@
 #include "store/storage_edit.h"
 
 #define POLL_NS (NS_PER_SECOND / 1000)
-/* A round that no client can be waiting for any more is looked at, and a snapshot is repeated, this often. */
+/* A round that is overdue is looked at, and a snapshot is repeated, this often. */
 #define RETRY_NS (NS_PER_SECOND / 2)
 /* Client libraries wait five seconds for a reply. */
 #define PATIENCE_NS (3 * NS_PER_SECOND)
@@ -231,17 +231,18 @@ static void on_timer(void *stream)
     while (advance(h, now))
         continue;
     for (const struct js_waiter *w; (w = e->clients.first) != NULL;) {
-        if (w->erase.count <= e->done.count && !lacks_reports(h, w->erase.index))
+        if (w->erase.count > e->done.count)
+            break;
+        if (!lacks_reports(h, w->erase.index))
             js_waiter_return(js_waiters_take(&e->clients));
         else if (now >= w->erase.until)
             reply_unconfirmed(h, js_waiters_take(&e->clients));
         else
             break;
     }
+    const bool is_urgent = e->step == STEP_IDLE || now - e->began < PATIENCE_NS;
     if (e->step != STEP_IDLE || e->clients.first != NULL)
-        js_shard_arm(h->shard, &e->timer,
-                     now + (e->clients.first != NULL || now - e->began < PATIENCE_NS ? POLL_NS : RETRY_NS),
-                     on_timer, h);
+        js_shard_arm(h->shard, &e->timer, now + (is_urgent ? POLL_NS : RETRY_NS), on_timer, h);
 }
 
 static uint64_t last_erase_in_log(const struct hosted_stream *h)

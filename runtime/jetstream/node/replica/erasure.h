@@ -5,12 +5,13 @@
  *
  * Each replica runs its own rounds. A follower reports the log index of its last erase to the leader, on the
  * subject of ReadIndex requests: its ID and the index, eight bytes each. The leader replies to the client
- * when every running replica has reported. After three seconds it replies anyway, and logs a warning.
+ * when its own round has ended and every running replica has reported. After three seconds it stops waiting
+ * for the reports, and logs a warning.
  * Snapshots carry the erase until every member has reported it (group_log/stream_group_erases.c).
  *
  * A stream without replicas uses the same rounds. Owner thread: the stream's loop.
  *
- * Tests: test_guards */
+ * Tests: test_guards, test_few_descriptors */
 #ifndef JETSTREAM_NODE_ERASURE_H
 #define JETSTREAM_NODE_ERASURE_H
 
