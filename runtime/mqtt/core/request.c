@@ -324,11 +324,13 @@ static bool is_from_other_store(const struct mqtt_pending_request *call, const s
 {
     struct mqtt_account *a = call->account;
     slice ack = slice_make(k->data, k->len);
-    if (is_kind(call, "MH") || is_kind(call, "MC")) /* These go to this server's domain (held_ack.h). */
-        return k->over_leaf && (!slice_starts(ack, SLICE_LIT("{\"stream\"")) ||
-                                !slice_eq(domain_of(ack), client_settings(a->host->clients)->info.domain));
-    if (a->host->alone || (!is_kind(call, "SP") && !is_kind(call, "MS")))
+    if (a->host->alone)
         return false;
+    if (!is_kind(call, "SP") &&
+        !is_kind(call, "MS")) /* The writes of held_ack.h go to this server's domain. */
+        return k->over_leaf && (is_kind(call, "MH") || is_kind(call, "MC")) &&
+               (!slice_starts(ack, SLICE_LIT("{\"stream\"")) ||
+                !slice_eq(domain_of(ack), client_settings(a->host->clients)->info.domain));
     if (!slice_starts(ack, SLICE_LIT("{\"stream\"")))
         return k->over_leaf && !a->store_is_remote;
     if (is_kind(call, "SP") && k->over_leaf == a->store_is_remote)
