@@ -210,6 +210,16 @@ struct answer *answers_find(struct answers *t, uint64_t id, int64_t now)
     return a;
 }
 
+struct answer *answers_peek(struct answers *t, uint64_t id)
+{
+    pthread_mutex_lock(&t->lock);
+    struct answer *a = lookup(t, id);
+    if (a != NULL)
+        answer_ref(a);
+    pthread_mutex_unlock(&t->lock);
+    return a;
+}
+
 bool answers_has(struct answers *t, uint64_t id)
 {
     pthread_mutex_lock(&t->lock);

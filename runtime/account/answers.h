@@ -92,6 +92,9 @@ bool answers_add(struct answers *t, struct answer *a, struct answer **full);
  * reference. The entry of a singleton request is removed from the table. */
 struct answer *answers_find(struct answers *t, uint64_t id, int64_t now);
 
+/* Returns the entry with this id, or NULL, and changes nothing. The caller must drop the reference. */
+struct answer *answers_peek(struct answers *t, uint64_t id);
+
 /* Returns true if the table has an entry with this id. */
 bool answers_has(struct answers *t, uint64_t id);
 

@@ -170,6 +170,11 @@ bool permissions_deny_reading(const struct permissions *p)
     return p != NULL && p->subscribe.deny != NULL;
 }
 
+void permissions_put_denied(const struct permissions *p, slice queue, struct codec_out *out)
+{
+    subject_set_put(p->subscribe.deny, queue, out);
+}
+
 bool permissions_name_reply(const struct permissions *p, slice subject)
 {
     return p != NULL && p->replies != NULL && subject.len > 0 &&

@@ -167,6 +167,10 @@ bool permissions_is_one_inbox(slice pattern);
 
 /* [any] Returns whether there is a deny list for subscribing. */
 bool permissions_deny_reading(const struct permissions *p);
+struct codec_out;
+/* [any] Appends a space and the subject of each of its entries that applies to this queue, which may be
+ * empty. The list must exist. */
+void permissions_put_denied(const struct permissions *p, slice queue, struct codec_out *out);
 
 /* [any] Also returns true for a plain subscription with wildcards of which the allow list admits only a part.
  * The caller must then check the subject of each message with permissions_receive. */

@@ -1,4 +1,6 @@
 #include "client/client_private.h"
+#include "client/client_principal.h"
+#include "delivery/receivers.h"
 #include "account/grants.h"
 #include "client/closed.h"
 
@@ -367,6 +369,11 @@ static void apply_settings(struct client *c, const struct client_settings *s)
 void client_settings_changed(struct client *c)
 {
     apply_settings(c, client_settings(c->host));
+    if (!client_hides_stored(c))
+        return;
+    receivers_announce_denials(client_delivery(c));
+    if (c->subs.count > 0)
+        receivers_changed(client_delivery(c));
 }
 
 static void init(struct client *c, struct client_host *h)

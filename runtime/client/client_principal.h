@@ -90,6 +90,10 @@ static inline bool client_hides_stored(const struct client *c)
 enum get_reply client_judge_get(struct client *c, const struct delivery *d, const struct sub *sub,
                                 const struct message *m);
 
+/* [any loop] Implements delivery_ops.survey for NATS and MQTT clients. A denial counts as withheld. */
+void client_survey(struct delivery *d, const struct origin *from, struct account *a, const struct sub *sub,
+                   slice subject, struct survey *s);
+
 /* [its loop, or any loop under the outbox lock] Returns whether the permissions admit a part of a
  * subscription (permissions_subscribe_part). */
 static inline bool client_may_subscribe_part(const struct client *c, slice subject, slice queue)

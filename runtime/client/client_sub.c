@@ -1,4 +1,6 @@
 #include "client/client_private.h"
+#include "client/client_principal.h"
+#include "delivery/receivers.h"
 
 #include "base/memory_budget.h"
 #include "delivery/peers.h"
@@ -127,7 +129,10 @@ static int add_sub(struct client *c, const struct codec_client_sub *ev, enum del
         return rc;
     }
     *out = sub;
-    return shadows_follow(&c->shadows, c->principal.account, sub, &c->conn.loop->reader) ? 0 : -ENOMEM;
+    const bool follows = shadows_follow(&c->shadows, c->principal.account, sub, &c->conn.loop->reader);
+    if (ev->queue.len > 0 && client_hides_stored(c))
+        receivers_changed(client_delivery(c));
+    return follows ? 0 : -ENOMEM;
 }
 
 struct sub *client_add_sub(struct client *c, slice subject, slice queue, slice sid, enum delivery_kind kind,

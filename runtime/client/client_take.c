@@ -4,6 +4,7 @@
 #include "client/client_private.h"
 #include "client/client_principal.h"
 #include "delivery/msg_trace.h"
+#include "delivery/receivers.h"
 #include "delivery/withheld.h"
 
 #include <stdlib.h>
@@ -278,7 +279,41 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
     return taken;
 }
 
-const struct delivery_ops client_delivery_ops = {.take = client_take, .take_run = take_run};
+/* The members of a queue group mostly have the same list, which is then added once. */
+static void add_deny_entries(const struct client *to, const struct sub *sub, struct codec_out *entries)
+{
+    const size_t before = entries->len;
+    permissions_put_denied(to->principal.perms, sub_queue(sub), entries);
+    const size_t added = entries->len - before;
+    if (codec_out_ok(entries) && added <= before &&
+        memcmp(entries->ptr + before - added, entries->ptr + before, added) == 0)
+        entries->len = before;
+}
+
+void client_survey(struct delivery *d, const struct origin *from, struct account *a, const struct sub *sub,
+                   slice subject, struct survey *s)
+{
+    struct client *to = (struct client *)sub->target;
+    (void)from;
+    outbox_lock(&to->conn.out);
+    const struct permissions *p = to->principal.perms;
+    const bool hides = client_hides_stored(to), is_checked = hides || (sub->flags & CLIENT_SUB_FILTERED);
+    if (to->conn.out.state == OUTBOX_OPEN && !sub_closed(sub) &&
+        !(is_checked && is_denied_by_permissions(to, sub, &(struct message){.subject = subject}))) {
+        if (hides && s->stored.len == 0)
+            add_deny_entries(to, sub, &s->entries);
+        if (hides && s->stored.len > 0 && !permissions_deliver(p, s->stored, sub_queue(sub))) {
+            client_withhold(to, d, a, s->stored, sub_queue(sub));
+            s->denies = true;
+        } else {
+            s->takes = true;
+        }
+    }
+    outbox_unlock(&to->conn.out);
+}
+
+const struct delivery_ops client_delivery_ops = {
+    .take = client_take, .take_run = take_run, .survey = client_survey};
 
 /* ---- traced messages ---- */
 

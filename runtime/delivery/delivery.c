@@ -8,6 +8,7 @@
 #include "delivery/mqtt_warnings.h"
 #include "delivery/peer_streams.h"
 #include "delivery/peers.h"
+#include "delivery/receivers.h"
 #include "delivery/reply_notes.h"
 #include "delivery/mapped_reply.h"
 #include "interest/shared_queue.h"
@@ -35,6 +36,7 @@ void delivery_host_init(struct delivery_host *h, struct env *env, unsigned loops
     h->reply_map = reply_notes_new(env, REPLY_MAP_TTL, REPLY_MAP_MAX_BYTES, &h->reply_map_count);
     h->measured = reply_notes_new(env, LATENCY_REMOTE_TTL, LATENCY_REMOTE_MAX_BYTES, &h->measured_count);
     h->peer_verdicts = reply_notes_new(env, PEER_STREAMS_TTL, PEER_STREAMS_MAX_BYTES, &h->peer_verdict_count);
+    h->receivers = receivers_new(env);
     for (; h->count < loops; h->count++) {
         init_one(&h->per_loop[h->count], h, h->count);
     }
@@ -59,6 +61,8 @@ void delivery_host_free(struct delivery_host *h)
     reply_notes_free(h->reply_map);
     reply_notes_free(h->measured);
     reply_notes_free(h->peer_verdicts);
+    receivers_free(h->receivers);
+    h->receivers = NULL;
     h->reply_map = h->measured = h->peer_verdicts = NULL;
     h->per_loop = NULL;
     h->count = 0;
@@ -188,6 +192,17 @@ static bool peer_accepts(struct delivery *d, const struct sub *s, const struct m
     return ops->accepts == NULL || ops->accepts(d, peer_of(s), m->subject, sub_queue(s));
 }
 
+/* Returns whether a consumer's message should rather go to another member, and then keeps this one in *kept
+ * for the case that there is none. */
+static inline bool is_passed_over(struct delivery *d, const struct origin *from, struct sub *s,
+                                  const struct message *m, struct sub **kept)
+{
+    if (m->shown.len == 0 || !receivers_would_withhold(d, from, s, m))
+        return false;
+    *kept = s;
+    return true;
+}
+
 /* Adds the peer of the chosen remote member, if any, to the receivers. Returns 0, the number of local
  * receivers. */
 static uint32_t choose_remote(struct delivery *d, const struct sub *s)
@@ -246,7 +261,7 @@ static struct sub *choose_requeue_route(struct delivery *d, const struct origin 
 static uint32_t group_from_route(struct delivery *d, struct origin *from, const struct sublist_group *g,
                                  struct message *m)
 {
-    struct sub *leaf = NULL;
+    struct sub *leaf = NULL, *denied = NULL;
     bool members_here = false;
     uint32_t at = random_local_member(d, g);
     for (uint32_t tried = 0; tried < g->count; tried++, at = sublist_queue_next(at, g->count)) {
@@ -256,10 +271,11 @@ static uint32_t group_from_route(struct delivery *d, struct origin *from, const 
         if (!is_remote(s) && deliver_local(d, from, s, m) == DELIVERY_YES)
             return 1;
         if (is_remote(s) && leaf == NULL && peers_may_forward(from, peer_of(s), m->subject) &&
-            peer_accepts(d, s, m))
+            peer_accepts(d, s, m) && !is_passed_over(d, from, s, m, &denied))
             leaf = s;
         members_here = members_here || !sub_closed(s);
     }
+    leaf = leaf != NULL ? leaf : denied;
     return choose_remote(d, leaf != NULL ? leaf : choose_requeue_route(d, from, g, m, members_here));
 }
 
@@ -294,7 +310,7 @@ static uint32_t deliver_to_group(struct delivery *d, struct origin *from, const 
 {
     if (from->from == FROM_ROUTE)
         return group_from_route(d, from, g, m);
-    struct sub *last_resort = NULL, *gateway = NULL;
+    struct sub *last_resort = NULL, *gateway = NULL, *denied = NULL;
     uint32_t at = first_member(d, from, g);
     for (uint32_t tried = 0; tried < g->count; tried++, at = sublist_queue_next(at, g->count)) {
         struct sub *s = g->members[at];
@@ -304,7 +320,7 @@ static uint32_t deliver_to_group(struct delivery *d, struct origin *from, const 
             continue;
         }
         if (!peers_may_forward(from, peer_of(s), m->subject) || is_from_origin_cluster(from, s) ||
-            !peer_accepts(d, s, m))
+            !peer_accepts(d, s, m) || is_passed_over(d, from, s, m, &denied))
             continue;
         if (is_gateway(s))
             gateway = nearer_gateway(gateway, s);
@@ -318,7 +334,7 @@ static uint32_t deliver_to_group(struct delivery *d, struct origin *from, const 
         if (route != NULL && atomic_load_explicit(&peer_of(route)->requeues, memory_order_relaxed))
             last_resort = route; /* A Go server gets the message from the hub, and serves its own members. */
     }
-    return choose_remote(d, last_resort != NULL ? last_resort : gateway);
+    return choose_remote(d, last_resort != NULL ? last_resort : gateway != NULL ? gateway : denied);
 }
 
 /* ---- NATS queue groups that join an MQTT shared subscription (shared_queue.h) ---- */

@@ -163,6 +163,11 @@ struct delivery_peer {
     /* Gateways. */
     bool answers; /* this peer takes only mapped replies (mapped_reply.h) and finds their cluster itself */
     _Atomic int64_t distance; /* ns; the nearest cluster serves a queue group */
+    /* Surveys (receivers.h). */
+    atomic_bool has_denials; /* The peer has sent DENIES. */
+    atomic_uint forgets;     /* The number of times that it has sent FORGET. */
+    bool has_joined, was_answered;
+    struct delivery_peer *next_joined, **joined_at;
 };
 
 /* Returns whether the subscriber lies beyond a leaf connection to the same cluster as this one. */
@@ -200,6 +205,7 @@ struct catalog;
 struct msg_trace;
 struct permissions;
 struct service_import;
+struct survey;
 struct targets_call;
 struct targets_check;
 struct targets_referral;
@@ -224,6 +230,13 @@ struct delivery_ops {
     bool (*accepts)(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue);
     /* [any loop] Remote kinds: queues a note for the peer (peer_streams.h). */
     void (*note)(struct delivery *d, struct delivery_peer *to, slice text);
+    /* [any loop] Optional: adds the receivers behind `sub` to a survey (receivers.h). Without it, a local
+     * subscription takes every message, and the peer of a remote one is asked. */
+    void (*survey)(struct delivery *d, const struct origin *from, struct account *a, const struct sub *sub,
+                   slice subject, struct survey *);
+    /* [any loop] Gateways: does the same for a mapped reply that has come by a route or gateway. */
+    void (*survey_mapped_reply)(struct delivery *d, const struct origin *from, struct account *a,
+                                slice subject, struct survey *);
     /* [the peer's loop] Leaf connections: returns whether the peer that has sent the current message also
      * carries it in the exporter's account, under this subject. */
     bool (*has_imported)(const struct origin *from, const struct account *exporter, slice subject);
@@ -274,7 +287,9 @@ struct delivery_host {
     _Atomic uint64_t reply_map_count, measured_count;
     struct reply_notes *peer_verdicts; /* peer_streams.h */
     _Atomic uint64_t peer_verdict_count;
-    atomic_uint link_kinds; /* A bit for each delivery_kind of which this server has had a connection. */
+    struct receivers *receivers; /* receivers.h */
+    atomic_bool has_denials;     /* receivers_may_deny */
+    atomic_uint link_kinds;      /* A bit for each delivery_kind of which this server has had a connection. */
     /* Replaces the operations of DELIVERY_CLIENT for traced messages (msg_trace.h). */
     const struct delivery_ops *traced_clients;
     struct imports *imports; /* import.h */

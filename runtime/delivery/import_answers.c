@@ -8,6 +8,7 @@
 #include "delivery/event.h"
 #include "delivery/import_stored.h"
 #include "delivery/mqtt_copy.h"
+#include "delivery/receivers.h"
 
 #include <midge/subject.h>
 
@@ -220,6 +221,20 @@ enum delivery_verdict import_answer(struct delivery *d, struct origin *from, str
     }
     answer_drop(a, &d->loop->reader);
     return verdict;
+}
+
+void import_survey_response(struct delivery *d, const struct origin *from, struct account *owner,
+                            slice subject, struct survey *s)
+{
+    uint64_t id;
+    struct answer *a = read_reply_subject(d, subject, &id) ? answers_peek(&owner->answers, id) : NULL;
+    if (a == NULL)
+        return;
+    struct origin crossed = *from;
+    crossed.imported = true;
+    receivers_survey(d, &crossed, a->requestor,
+                     delivery_map_subject(d, account_share(a->requestor), a->reply), s);
+    answer_drop(a, &d->loop->reader);
 }
 
 /* ---- requests without a response ---- */

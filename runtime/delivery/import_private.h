@@ -43,6 +43,9 @@ void import_describe_client(const struct delivery *d, const struct origin_client
                             struct client_info *out);
 
 /* import_answers.c */
+/* Adds the requestor that waits for a response on this subject to a survey (receivers.h). */
+void import_survey_response(struct delivery *d, const struct origin *from, struct account *owner,
+                            slice subject, struct survey *s);
 /* import_expect_response adds a pending response to the table of `owner`, for a requestor that waits on
  * `reply`. It writes the new reply subject to `text` and points `*subject` at it. It always takes ownership
  * of `latency`. It returns NULL if no response can be routed; otherwise the caller must call

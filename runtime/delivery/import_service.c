@@ -6,6 +6,7 @@
 #include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_forward.h"
 #include "delivery/msg_trace.h"
+#include "delivery/receivers.h"
 
 #include "base/pull_cancel.h"
 #include "interest/transform.h"
@@ -215,4 +216,14 @@ static enum delivery_verdict deliver_to_import(struct delivery *d, struct origin
     return DELIVERY_YES;
 }
 
-const struct delivery_ops import_service_ops = {.take = deliver_to_import};
+/* A request loses its stored subject, so only the deliveries to a response's subject can be withheld. */
+static void survey_import(struct delivery *d, const struct origin *from, struct account *a,
+                          const struct sub *sub, slice subject, struct survey *s)
+{
+    if (sub->flags & IMPORT_SUB_ANSWERS)
+        import_survey_response(d, from, a, subject, s);
+    else if (!(sub->flags & IMPORT_SUB_MAPPED) && from->from != FROM_ROUTE && from->from != FROM_GATEWAY)
+        s->takes = true;
+}
+
+const struct delivery_ops import_service_ops = {.take = deliver_to_import, .survey = survey_import};

@@ -8,6 +8,7 @@
 #include "base/must.h"
 #include "delivery/mqtt_copy.h"
 #include "delivery/msg_trace.h"
+#include "delivery/receivers.h"
 #include "delivery/targets.h"
 #include "interest/transform.h"
 #include <errno.h>
@@ -18,8 +19,8 @@ struct shadow {
     struct epoch_node dead;
     struct table_link link;
     struct sub *original;
-    const struct account *importer; /* The account of the original subscription. */
-    struct stream_import *import;   /* a reference */
+    struct account *importer;     /* The account of the original subscription. */
+    struct stream_import *import; /* a reference */
     /* The subscription in the exporter's sublist. It is removed before the shadow is freed. */
     struct sub *sub;
     /* The target of `sub` for a leaf connection, or NULL if the shadow itself is the target. */
@@ -243,8 +244,22 @@ static bool accepts(struct delivery *d, const struct delivery_peer *to, slice su
     return ops->accepts == NULL || ops->accepts(d, to->behind, local_subject(d, p->import, subject), queue);
 }
 
+static void survey_shadow(struct delivery *d, const struct origin *from, struct account *a,
+                          const struct sub *sub, slice subject, struct survey *s)
+{
+    (void)a;
+    if (delivery_kind(sub) == DELIVERY_LEAF) {
+        const struct shadow_peer *p = (const struct shadow_peer *)sub->target;
+        receivers_survey_peer(d, p->importer, p->peer.behind, local_subject(d, p->import, subject), s);
+    } else if (!from->imported) {
+        const struct shadow *shadow = (const struct shadow *)sub->target;
+        receivers_survey_sub(d, from, shadow->importer, shadow->original,
+                             local_subject(d, shadow->import, subject), s);
+    }
+}
+
 const struct delivery_ops import_stream_ops = {
-    .take = deliver_to_shadow, .send = forward_to_leaf, .accepts = accepts};
+    .take = deliver_to_shadow, .send = forward_to_leaf, .accepts = accepts, .survey = survey_shadow};
 
 /* ---- the table ---- */
 

@@ -166,7 +166,9 @@ enum targets_call_kind {
     TARGETS_CALL_CONSUMER,
     TARGETS_CALL_SNAPSHOT,
     TARGETS_CALL_RESTORE,
-    TARGETS_CALL_GET /* a direct get, only of a user with a subscribe deny list */
+    TARGETS_CALL_GET, /* a direct get, only of a user with a subscribe deny list */
+    TARGETS_CALL_PULL /* such a user's pull, only if it goes to a server that makes no surveys (receivers.h)
+                       */
 };
 
 /* A request that configures something. The slices are valid during the check. */

@@ -1,5 +1,6 @@
 /* Finds the requests to the JetStream API among a user's messages. */
 #include "account/reply_prefix.h"
+#include "delivery/receivers.h"
 #include "delivery/targets_private.h"
 
 #include <midge/subject.h>
@@ -108,16 +109,20 @@ static bool find_call(struct delivery *d, struct account *a, slice subject, stru
     return f->call.len > 0 && goes_to_leaf(d, a, subject);
 }
 
-/* Returns "STREAM.CONSUMER" for a pull from the account's own JetStream, and otherwise an empty slice. */
-static slice pulled_from(slice subject)
+/* Returns "STREAM.CONSUMER" for a TARGETS_CALL_PULL to the account's own JetStream, and otherwise an empty
+ * slice. */
+static slice pulled_from(struct delivery *d, const struct principal *p, slice subject)
 {
     const slice pull = SLICE_LIT("$JS.API" NEXT);
-    return slice_starts(subject, pull) ? slice_from(subject, pull.len) : SLICE_EMPTY;
+    return p->denies_reading && slice_starts(subject, pull) &&
+                   receivers_include_older_server(d, p->account, subject)
+               ? slice_from(subject, pull.len)
+               : SLICE_EMPTY;
 }
 
 bool targets_find_call(struct delivery *d, const struct principal *p, slice subject)
 {
-    return (p->denies_reading && pulled_from(subject).len > 0) ||
+    return pulled_from(d, p, subject).len > 0 ||
            find_call(d, p->account, subject, &(struct found){.with_gets = p->denies_reading});
 }
 
@@ -175,8 +180,9 @@ bool targets_allow_request(struct targets_check *c, const struct message *m)
 {
     struct codec_out copy = {.grow = delivery_text_grow};
     struct found f = {.copy = &copy, .with_gets = c->principal->denies_reading && c->leaf_subject.len == 0};
-    /* A pull counts as a get, whose `rest` is the consumer's name. */
-    struct targets_call pull = {.kind = TARGETS_CALL_GET, .rest = pulled_from(m->subject), .is_local = true};
+    struct targets_call pull = {.kind = TARGETS_CALL_PULL,
+                                .rest = pulled_from(c->delivery, c->principal, m->subject),
+                                .is_local = true};
     if (f.with_gets && pull.rest.len > 0 && codec_subject_token(&pull.rest, &pull.stream) &&
         !c->delivery->host->judge_request(c, &pull, m))
         return false;

@@ -6,6 +6,7 @@
 #include "interest/token.h"
 #include <assert.h>
 #include <errno.h>
+#include <midge/memory.h>
 #include <stdlib.h>
 
 struct queue_entry {
@@ -231,15 +232,28 @@ struct subject_set_hit subject_set_ask(const struct subject_set *set, slice subj
     return hit;
 }
 
+static bool applies_to_queue(const struct entry *e, slice queue)
+{
+    return e->queue_len == 0 ||
+           (queue.len > 0 && queue_matches(queue, slice_make(e->bytes + e->subject_len, e->queue_len)));
+}
+
+void subject_set_put(const struct subject_set *set, slice queue, struct codec_out *out)
+{
+    for (const struct entry *e = set->entries; e != NULL; e = e->next) {
+        if (applies_to_queue(e, queue)) {
+            codec_out_byte(out, ' ');
+            codec_out_put(out, slice_make(e->bytes, e->subject_len));
+        }
+    }
+}
+
 slice subject_set_find_if(const struct subject_set *set, slice subject, slice queue,
                           bool (*fits)(slice pattern, slice subject))
 {
     for (const struct entry *e = set->entries; e != NULL; e = e->next) {
         slice pattern = slice_make(e->bytes, e->subject_len);
-        slice own = slice_make(e->bytes + e->subject_len, e->queue_len);
-        if (own.len > 0 && (queue.len == 0 || !queue_matches(queue, own)))
-            continue;
-        if (fits(pattern, subject))
+        if (applies_to_queue(e, queue) && fits(pattern, subject))
             return pattern;
     }
     return SLICE_EMPTY;

@@ -46,4 +46,8 @@ slice subject_set_find(const struct subject_set *set, slice subject, slice queue
 slice subject_set_find_if(const struct subject_set *set, slice subject, slice queue,
                           bool (*fits)(slice entry, slice subject));
 
+struct codec_out;
+/* Appends a space and the pattern of each entry. Queues count as in subject_set_overlaps. */
+void subject_set_put(const struct subject_set *set, slice queue, struct codec_out *out);
+
 #endif

@@ -141,18 +141,26 @@ struct json *sim_conn_take_json(struct sim_conn *c, unsigned inbox, int64_t time
 
 /* ---- the connection ---- */
 
-void sim_conn_open(struct sim_conn *c, struct sim_server *server, bool system)
+void sim_conn_open_as(struct sim_conn *c, struct sim_server *server, const char *user, const char *password)
 {
+    char login[128] = "";
+    if (user != NULL)
+        snprintf(login, sizeof login, ",\"user\":\"%s\",\"pass\":\"%s\"", user, password);
     sim_conn_close(c);
     *c = (struct sim_conn){.server = server, .client = sim_peer_new(server, 4222), .inboxes = c->inboxes};
     snprintf(c->prefix, sizeof c->prefix, "_I.%llx.", (unsigned long long)now(c));
     sim_client_send(
         c->client,
         "CONNECT {\"verbose\":false,\"headers\":true,\"no_responders\":true%s}\r\nSUB %s* %d\r\nPING\r\n",
-        system ? ",\"user\":\"s\",\"pass\":\"s\"" : "", c->prefix, REPLY_SID);
+        login, c->prefix, REPLY_SID);
     for (int64_t deadline = now(c) + TIMEOUT; c->pongs == 0 && receive(c, deadline);) {
     }
     sim_server_run(server, PROPAGATION);
+}
+
+void sim_conn_open(struct sim_conn *c, struct sim_server *server, bool system)
+{
+    sim_conn_open_as(c, server, system ? "s" : NULL, "s");
 }
 
 void sim_conn_close(struct sim_conn *c)

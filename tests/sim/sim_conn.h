@@ -27,6 +27,8 @@ struct sim_conn {
 
 /* Connects, as the user s of the system account or without a user. Closes an earlier connection. */
 void sim_conn_open(struct sim_conn *, struct sim_server *, bool system);
+/* Does the same as this user, or without one if that is NULL. */
+void sim_conn_open_as(struct sim_conn *, struct sim_server *, const char *user, const char *password);
 void sim_conn_close(struct sim_conn *);
 /* Reads what has arrived and replies to PINGs. Returns false if the connection is closed. */
 bool sim_conn_poll(struct sim_conn *);

@@ -60,6 +60,7 @@ static const struct {
     {"api-target", api_target_sim},
     {"behalf", behalf_sim},
     {"sender", sender_sim},
+    {"withheld", withheld_sim},
     {"failed-disk", failed_disk_sim},
     {"written", written_sim},
     {"jobs", jobs_sim},

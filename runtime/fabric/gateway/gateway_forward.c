@@ -1,4 +1,5 @@
 /* Messages between clusters: docs/spec/fabric.md 4.9 and 4.10. */
+#include "delivery/receivers.h"
 #include "delivery/run.h"
 #include "delivery/stamp.h"
 #include "delivery/api_guard.h"
@@ -96,18 +97,17 @@ static bool send_to(struct gateway *g, struct delivery *d, struct account *a, co
     return sent;
 }
 
-/* Sends a message on a mapped reply subject to the cluster whose hash the subject has. */
-static bool send_mapped_reply(const struct gateways *gs, struct delivery *d, struct account *a,
-                              const struct delivery_frame *to, struct message *m)
+/* Returns the connection to the cluster whose hash a mapped reply has, or NULL. */
+static struct gateway *gateway_of_reply(const struct gateways *gs, slice subject)
 {
     const struct gateway_set *set = gateways_now(gs);
-    slice hash = slice_make(m->subject.ptr + MAPPED_REPLY_CLUSTER, MAPPED_REPLY_HASH);
+    slice hash = slice_make(subject.ptr + MAPPED_REPLY_CLUSTER, MAPPED_REPLY_HASH);
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         struct gateway *g = set->gateways[i];
         if (gateway_outbound(g) && slice_eq_str(hash, g->hash.text))
-            return send_to(g, d, a, to, (struct frame_marks){0}, m);
+            return g;
     }
-    return false;
+    return NULL;
 }
 
 static bool send_message(struct delivery *d, struct origin *from, struct account *a,
@@ -117,8 +117,10 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     bool by_leaf = from->from == FROM_LEAF && !from->imported && !from->mapped;
     struct link *leaf = by_leaf ? link_of_peer(from->self) : NULL;
     slice via = leaf != NULL ? leaf->kind->via(leaf) : SLICE_EMPTY;
-    if (to->peer->answers)
-        return send_mapped_reply(d->host->gateways_ctx, d, a, to, m);
+    if (to->peer->answers) {
+        struct gateway *g = gateway_of_reply(d->host->gateways_ctx, m->subject);
+        return g != NULL && send_to(g, d, a, to, (struct frame_marks){0}, m);
+    }
     return send_to(gateway_of(link_of_peer(to->peer)), d, a, to,
                    (struct frame_marks){via, api_guard_needs_mark(from, m), 0, NULL}, m);
 }
@@ -140,9 +142,6 @@ static size_t send_run(struct delivery *d, struct origin *from, struct account *
                : link_send_run(&g->link, d, a, a->name, (struct message_run){run.items, count}, &pending);
 }
 
-const struct delivery_ops gateway_delivery_ops = {
-    .send = send_message, .note = link_note_to_peer, .send_run = send_run};
-
 /* ---- responses to this cluster's requests ---- */
 
 static struct route *route_to(const struct gateways *gs, slice hash, const struct account_link *at)
@@ -156,18 +155,29 @@ static struct route *route_to(const struct gateways *gs, slice hash, const struc
     return NULL;
 }
 
+static bool is_for_own_cluster(const struct gateways *gs, slice subject)
+{
+    return slice_eq_str(slice_make(subject.ptr + MAPPED_REPLY_CLUSTER, MAPPED_REPLY_HASH), gs->cluster.text);
+}
+
+/* Returns the route on which a mapped reply for this cluster goes on, or NULL if it is published here. */
+static struct route *route_of_reply(const struct gateways *gs, const struct origin *from, struct account *a,
+                                    slice subject)
+{
+    slice server = slice_make(subject.ptr + MAPPED_REPLY_SERVER, MAPPED_REPLY_HASH);
+    return from->from != FROM_GATEWAY || slice_eq_str(server, gs->server.text)
+               ? NULL
+               : route_to(gs, server, fabric_account(gs->fabric, a));
+}
+
 bool gateways_route_mapped_reply(struct gateways *gs, struct delivery *d, struct origin *from,
                                  struct account *a, struct message *m)
 {
     if (!is_mapped_reply(m->subject))
         return false;
-    slice cluster = slice_make(m->subject.ptr + MAPPED_REPLY_CLUSTER, MAPPED_REPLY_HASH);
-    slice server = slice_make(m->subject.ptr + MAPPED_REPLY_SERVER, MAPPED_REPLY_HASH);
-    if (!slice_eq_str(cluster, gs->cluster.text))
+    if (!is_for_own_cluster(gs, m->subject))
         return true; /* The response is for another cluster, and is dropped. */
-    struct route *route = from->from != FROM_GATEWAY || slice_eq_str(server, gs->server.text)
-                              ? NULL
-                              : route_to(gs, server, fabric_account(gs->fabric, a));
+    struct route *route = route_of_reply(gs, from, a, m->subject);
     if (route != NULL) {
         delivery_send(d, from, a, &route->link.peer, m);
         return true;
@@ -177,6 +187,39 @@ bool gateways_route_mapped_reply(struct gateways *gs, struct delivery *d, struct
     delivery_publish(d, from, a, m);
     return true;
 }
+
+/* ---- surveys (delivery/receivers.h) ---- */
+
+static void survey(struct delivery *d, const struct origin *from, struct account *a, const struct sub *sub,
+                   slice subject, struct survey *s)
+{
+    struct delivery_peer *to = (struct delivery_peer *)sub->target;
+    struct gateway *g =
+        to->answers ? gateway_of_reply(d->host->gateways_ctx, subject) : gateway_of(link_of_peer(to));
+    (void)from;
+    if (g != NULL)
+        receivers_survey_peer(d, a, &g->link.peer, subject, s);
+}
+
+static void survey_mapped_reply(struct delivery *d, const struct origin *from, struct account *a,
+                                slice subject, struct survey *s)
+{
+    if (!is_for_own_cluster(d->host->gateways_ctx, subject))
+        return;
+    struct route *route = route_of_reply(d->host->gateways_ctx, from, a, subject);
+    struct origin answer = *from;
+    answer.answer = true;
+    if (route != NULL)
+        receivers_survey_peer(d, a, &route->link.peer, subject, s);
+    else
+        receivers_survey(d, &answer, a, slice_from(subject, MAPPED_REPLY_LEN), s);
+}
+
+const struct delivery_ops gateway_delivery_ops = {.send = send_message,
+                                                  .note = link_note_to_peer,
+                                                  .send_run = send_run,
+                                                  .survey = survey,
+                                                  .survey_mapped_reply = survey_mapped_reply};
 
 /* ---- from the peer ---- */
 

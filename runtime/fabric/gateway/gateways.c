@@ -96,8 +96,10 @@ bool gateways_register(struct gateway *g)
     pthread_mutex_lock(&gs->lock);
     const struct gateway_set *set = atomic_load_explicit(&gs->set, memory_order_relaxed);
     g->registered = !(gateway_outbound(g) && has_outbound(set, g->name));
-    if (g->registered)
+    if (g->registered) {
+        link_join_surveys(&g->link);
         add_to_set(gs, g);
+    }
     if (gateway_outbound(g) && reaches_all_configured(gs))
         atomic_store(&gs->options.params.delivery->gateways_open_by, 0);
     pthread_mutex_unlock(&gs->lock);

@@ -654,6 +654,7 @@ bool leaf_begin_interest(struct leaf *f)
         return true;
     }
     f->at = at;
+    link_join_surveys(&f->link);
     leaf_choice_begin(f);
     (void)leaf_follow_jetstream(f);
     pthread_mutex_lock(&at->leafs->lock);

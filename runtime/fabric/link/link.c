@@ -1,6 +1,7 @@
 /* Creates and closes a link, and logs for it. */
 #include "fabric/link/link_private.h"
 
+#include "delivery/receivers.h"
 #include "base/duration.h"
 #include "base/must.h"
 #include "client/host.h"
@@ -79,6 +80,7 @@ static void end(struct link *l, int dial_error)
     if (l->ended)
         return;
     l->ended = true;
+    receivers_leave(l->params->delivery, &l->peer);
     l->kind->end(l);
     peer_auth_cancel(l);
     link_drop_pending(l);

@@ -295,6 +295,9 @@ enum { LINK_NOTE_MAX = 1024 }; /* bytes of the line */
 void link_send_note(struct link *l, struct touched *t, slice text);
 /* Implements delivery_ops.note. */
 void link_note_to_peer(struct delivery *d, struct delivery_peer *to, slice text);
+/* Lets the link take part in surveys (delivery/receivers.h) until it ends. Call it once, when other loops may
+ * write to the link, and before it sends any interest. */
+void link_join_surveys(struct link *l);
 /* Removes the next word from `words` and returns it, or an empty slice at the end. */
 slice link_note_word(slice *words);
 

@@ -2,6 +2,7 @@
 #include "fabric/link/link_private.h"
 
 #include "delivery/peer_streams.h"
+#include "delivery/receivers.h"
 
 #include <stdio.h>
 
@@ -30,6 +31,34 @@ void link_note_to_peer(struct delivery *d, struct delivery_peer *to, slice text)
     link_send_note(link_of_peer(to), &d->loop->touched, text);
 }
 
+static struct delivery *delivery_of(const struct link *l)
+{
+    return delivery_on(l->params->delivery, l->conn.loop);
+}
+
+void link_join_surveys(struct link *l)
+{
+    if (!l->ended)
+        receivers_join(delivery_of(l), &l->peer);
+}
+
+/* Returns the account that a question names, or NULL, and sets the origin of the peer's messages. */
+static struct account *account_of_question(struct link *l, slice name, struct origin *from)
+{
+    if (l->peer.kind == DELIVERY_LEAF)
+        return l->kind->account_of_run(l, SLICE_EMPTY, from);
+    *from =
+        (struct origin){.from = l->peer.kind == DELIVERY_ROUTE ? FROM_ROUTE : FROM_GATEWAY, .self = &l->peer};
+    return accounts_find(accounts_now(l->params->accounts), name);
+}
+
+static void on_survey(struct link *l, slice words)
+{
+    struct origin from;
+    struct account *a = account_of_question(l, receivers_account_in(words), &from);
+    receivers_on_question(delivery_of(l), &l->peer, &from, a, words);
+}
+
 /* A question about an account that this server does not know stays open. */
 static void on_ask(struct link *l, slice words)
 {
@@ -37,11 +66,9 @@ static void on_ask(struct link *l, slice words)
     slice name = words;
     (void)link_note_word(&name);
     (void)link_note_word(&name);
-    struct account *a = l->peer.kind == DELIVERY_LEAF
-                            ? l->kind->account_of_run(l, SLICE_EMPTY, &unused)
-                            : accounts_find(accounts_now(l->params->accounts), name);
+    struct account *a = account_of_question(l, name, &unused);
     if (a != NULL)
-        peer_streams_on_ask(delivery_on(l->params->delivery, l->conn.loop), &l->peer, a, words);
+        peer_streams_on_ask(delivery_of(l), &l->peer, a, words);
 }
 
 slice link_note_word(slice *words)
@@ -72,7 +99,15 @@ void link_on_ok(struct link *l, slice line)
     else if (slice_eq_str(verb, "ASK"))
         on_ask(l, words);
     else if (slice_eq_str(verb, "TELL"))
-        peer_streams_on_tell(delivery_on(l->params->delivery, l->conn.loop), &l->peer, words);
+        peer_streams_on_tell(delivery_of(l), &l->peer, words);
+    else if (slice_eq_str(verb, "DENIES"))
+        receivers_on_denies(delivery_of(l), &l->peer);
+    else if (slice_eq_str(verb, "FORGET"))
+        receivers_on_forget(delivery_of(l), &l->peer);
+    else if (slice_eq_str(verb, "SURVEY"))
+        on_survey(l, words);
+    else if (slice_eq_str(verb, "SURVEYED"))
+        receivers_on_answer(delivery_of(l), &l->peer, words);
     else if (l->kind->on_note != NULL)
         l->kind->on_note(l, verb, words);
 }

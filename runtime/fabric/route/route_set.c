@@ -228,6 +228,7 @@ bool fabric_register(struct route *r)
     if (set != NULL) {
         /* This must come first, because other loops write to the route as soon as it is published. */
         route_send_deferred_info(r);
+        link_join_surveys(&r->link);
         publish(f, set, reader);
         r->registered = true;
         gossip(set, r, &r->link.conn.loop->touched);

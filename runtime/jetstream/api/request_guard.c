@@ -1,6 +1,7 @@
 #include "jetstream/api/request_guard.h"
 
 #include "base/log.h"
+#include "delivery/receivers.h"
 #include "jetstream/catalog/captures.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/document.h"
@@ -344,8 +345,9 @@ static bool note_republish(void *judge, const struct effect *e)
 
 /* ---- consumers that would finish a withheld message ---- */
 
-/* A consumer on another server does not learn that a message was withheld. Without explicit acks it finishes
- * that message, and its stream removes it. So its filters must leave out all that the user is denied. */
+/* A consumer on the Go server or 0.6.0 makes no surveys (receivers.h). Without explicit acks it finishes
+ * a withheld message, and its stream removes it. So its filters must leave out all that the user is denied.
+ */
 static bool may_drain(const struct judge *j, const struct consumer_config *c)
 {
     static const char what[] = "consumer without explicit acks would lose withheld messages of";
@@ -371,7 +373,7 @@ static bool may_be_pushed_to(const struct judge *j, const struct consumer_config
 {
     const struct permissions *p = j->check->permissions;
     return j->catalog == NULL || !permissions_deny_reading(p) ||
-           !codec_subject_is_valid(c->deliver_subject) ||
+           !receivers_have_older_member(j->check->delivery) || !codec_subject_is_valid(c->deliver_subject) ||
            !permissions_receive(p, c->deliver_subject, c->deliver_group) ||
            !catalog_would_drain(j->catalog, j->account, j->call->stream, c) || may_drain(j, c);
 }
@@ -476,8 +478,7 @@ bool js_guard_request(struct targets_check *c, const struct targets_call *call, 
                       .call = call,
                       .catalog = call->is_local ? atomic_load(&c->delivery->host->catalog) : NULL,
                       .account = a->name};
-    if (call->kind == TARGETS_CALL_GET && slice_starts(m->subject, SLICE_LIT("$JS.API.CONSUMER.MSG.NEXT.")) &&
-        call->is_local)
+    if (call->kind == TARGETS_CALL_PULL)
         return may_pull(&j);
     /* The system account carries the requests of other accounts, which were judged where they entered. */
     if ((!is_strict && a->system) || (call->kind == TARGETS_CALL_GET && m->data.len == 0))

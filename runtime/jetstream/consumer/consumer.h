@@ -128,6 +128,10 @@ struct consumer_message {
 struct consumer_sink {
     /* Delivers a message. The consumer records the delivery only after CONSUMER_TAKEN. */
     enum consumer_verdict (*deliver)(void *ctx, const struct consumer_message *);
+    /* Returns CONSUMER_FORBIDDEN if deny entries would withhold the message from all its receivers, and
+     * CONSUMER_BACKPRESSURE until that is known. It sends nothing to them. `since` changes whenever a push
+     * consumer is bound again. May be NULL. */
+    enum consumer_verdict (*survey)(void *ctx, const struct consumer_message *, uint64_t since);
     /* Sends a message without a payload: a status in `hdr`, or the confirmation of an ack without headers. */
     void (*answer)(void *ctx, slice to, slice reply, slice hdr);
     /* Confirms an ack of message `seq` in a work queue or interest stream, once the stream has removed the

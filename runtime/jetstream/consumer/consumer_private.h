@@ -234,6 +234,7 @@ struct consumer {
     struct flow flow;
     uint64_t attached_epoch; /* The source_epoch at the engine's creation or last attachment. */
     bool was_attached;       /* consumer_reattach has run on this engine. */
+    int64_t bound_at;        /* when `bound` has last changed */
     bool bound;
     bool blocked;              /* a delivery met backpressure, and consumer_resume has not been called */
     int64_t last_delivery;     /* STORE_TIME_NONE: none yet */
@@ -645,7 +646,8 @@ enum sent {
     SENT_WAIT,
 };
 /* Delivers while it can, takes each attempt off the budget, and returns the result of the last one. SENT_FULL
- * and SENT_WAIT correspond to FOUND_FULL and FOUND_WAIT; SENT_WAIT also covers backpressure and pacing. */
+ * and SENT_WAIT correspond to FOUND_FULL and FOUND_WAIT; SENT_WAIT also covers backpressure and pacing, and
+ * SENT_FULL a message that waits for a receiver that may get it. */
 enum sent send_batch(struct consumer *, unsigned *budget, int64_t now);
 
 /* ---- pull.c ---- */

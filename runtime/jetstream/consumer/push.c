@@ -40,6 +40,7 @@ void consumer_bound(struct consumer *c, bool bound, int64_t now)
     if (!is_push(c) || bound == c->bound)
         return;
     c->bound = bound;
+    c->bound_at = now;
     c->blocked = false;
     if (bound) {
         set_timer(c, TIMER_INACTIVE, CONSUMER_IDLE);

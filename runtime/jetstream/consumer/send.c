@@ -57,13 +57,22 @@ static enum sent record(struct consumer *c, const struct candidate *m, int64_t n
     return SENT;
 }
 
+/* Returns whether the stream would remove a message that was sent and then withheld: without explicit acks,
+ * the delivery itself or a later ack finishes it. No deny entry applies to a mirror or source. */
+static bool would_lose_withheld(const struct consumer *c)
+{
+    return c->config.ack_policy != CONSUMER_ACK_EXPLICIT && keeps_interest(c) && !c->config.direct &&
+           !c->config.sourcing;
+}
+
 /* Goes on after a message that no subscriber or waiting pull may get. With acks it becomes pending, so that
  * another receiver can get it after the ack wait. */
 static enum sent pass_forbidden(struct consumer *c, const struct candidate *m, int64_t now)
 {
-    /* Without explicit acks the stream would remove it unread, so it waits for a receiver that may get it. */
-    if (c->config.ack_policy != CONSUMER_ACK_EXPLICIT && keeps_interest(c))
-        return retry_later(c, now);
+    if (would_lose_withheld(c)) { /* The consumer waits for a receiver that may get it. */
+        (void)retry_later(c, now);
+        return SENT_FULL;
+    }
     if (c->config.ack_policy == CONSUMER_ACK_NONE) {
         skip(c, m->msg.seq, now);
         return SENT_ELSE;
@@ -79,7 +88,10 @@ static enum consumer_verdict deliver_to_sink(const struct consumer *c, slice to,
 {
     const struct consumer_message out = {
         .to = to, .subject = m->subject, .reply = reply, .hdr = m->hdr, .data = m->data, .seq = m->seq};
-    return c->sink->deliver(c->ctx, &out);
+    const enum consumer_verdict v = would_lose_withheld(c) && c->sink->survey != NULL
+                                        ? c->sink->survey(c->ctx, &out, (uint64_t)c->bound_at)
+                                        : CONSUMER_TAKEN;
+    return v == CONSUMER_TAKEN ? c->sink->deliver(c->ctx, &out) : v;
 }
 
 static enum sent push(struct consumer *c, const struct candidate *m, const struct store_msg *msg, slice reply,

@@ -324,6 +324,12 @@ static enum consumer_verdict on_deliver(void *ctx, const struct consumer_message
     return CONSUMER_TAKEN;
 }
 
+static enum consumer_verdict on_survey(void *ctx, const struct consumer_message *m, uint64_t since)
+{
+    struct consumer_group *g = ctx;
+    return g->real->survey != NULL ? g->real->survey(g->real_ctx, m, since) : CONSUMER_TAKEN;
+}
+
 static void on_answer(void *ctx, slice to, slice reply, slice hdr)
 {
     struct consumer_group *g = ctx;
@@ -423,6 +429,7 @@ static int64_t on_held_since(void *ctx)
 }
 
 static const struct consumer_sink effects = {.deliver = on_deliver,
+                                             .survey = on_survey,
                                              .answer = on_answer,
                                              .confirm = on_confirm,
                                              .interest = on_interest,

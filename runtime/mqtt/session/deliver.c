@@ -369,7 +369,7 @@ static enum delivery_verdict deliver_live_message(struct delivery *d, struct ori
     return d->trace != NULL && d->trace->start.only ? DELIVERY_YES : send_direct(d, from, sub, m, false);
 }
 
-const struct delivery_ops mqtt_delivery_ops = {.take = deliver_live_message};
+const struct delivery_ops mqtt_delivery_ops = {.take = deliver_live_message, .survey = client_survey};
 
 void mqtt_deliver_value(struct delivery *d, struct origin *from, struct sub *sub, struct message *m,
                         bool is_fetched)

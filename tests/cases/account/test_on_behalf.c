@@ -646,7 +646,6 @@ static void test_a_denied_message_leaves_under_no_other_subject(void)
 }
 
 #define WORKER "subscribe {deny: '*.secret'}"
-#define LOSES  "would lose withheld messages"
 
 static const char *add_consumer(struct sim_client *c, const char *stream, const char *acks, const char *more)
 {
@@ -675,12 +674,11 @@ static void check_workers(struct sim_server *const *servers, size_t count)
 {
     static const struct {
         const char *name, *retention, *acks, *more;
-        bool is_refused;
+        bool waits;
     } rows[] = {{"A", "interest", "none", "", true},
                 {"B", "interest", "all", "", true},
                 {"C", "interest", "none", ",'filter_subjects':['C.first','C.secret']", true},
                 {"D", "interest", "none", ",'filter_subjects':['D.first','D.last']", false},
-                {"E", "interest", "all", ",'filter_subject':'E.first'", false},
                 {"F", "interest", "explicit", "", false},
                 {"G", "workqueue", "explicit", "", false},
                 {"H", "limits", "none", "", false}};
@@ -688,17 +686,20 @@ static void check_workers(struct sim_server *const *servers, size_t count)
     for (size_t i = 0; i < COUNT(rows); i++) {
         const char *name = rows[i].name;
         fill_jobs(admin, name, rows[i].retention, rows[i].acks, rows[i].more);
+        sim_client_send(admin, "UNSUB r\r\n"); /* The workers have the same inbox. */
+        sim_client_sync(admin);
         for (size_t s = 0; s < count; s++) {
             struct sim_client *c = connect_to(servers[s], "\"user\":\"u\",\"pass\":\"p\"");
             const char *got = pull_jobs(c, name);
-            CU_ASSERT_EQUAL(has(got, LOSES), rows[i].is_refused);
-            CU_ASSERT_EQUAL(has(got, ".first"), !rows[i].is_refused && s == 0);
-            if (rows[i].is_refused)
-                CU_ASSERT(has(add_consumer(c, name, rows[i].acks, ",'deliver_subject':'to'"), LOSES));
+            CU_ASSERT(!has(got, ".secret") && !has(got, REFUSED));
+            CU_ASSERT_EQUAL(has(got, ".first"), s == 0);
+            CU_ASSERT_EQUAL(has(got, ".last"), s == 0 && !rows[i].waits);
+            CU_ASSERT(!rows[i].waits || s > 0 || has(got, "408 Request Timeout")); /* The pull ends. */
             sim_client_send(c, "UNSUB r\r\n");
             sim_client_sync(c);
         }
-        CU_ASSERT(!rows[i].is_refused || has(pull_jobs(admin, name), ".secret"));
+        sim_server_run(server, 3 * SECOND); /* The workers' pulls end. */
+        CU_ASSERT(!rows[i].waits || has(pull_jobs(admin, name), ".secret"));
         sim_client_send(admin, "UNSUB r\r\n");
     }
 }
@@ -731,6 +732,34 @@ static void test_a_worker_finishes_no_withheld_message_in_a_cluster(void)
     end();
 }
 
+/* The route's peer claims to lead the consumers, and knows no notes. */
+static void test_a_worker_cannot_drain_a_stream_at_an_older_server(void)
+{
+    static const char *const push = ",'deliver_subject':'to'", *const loses = "would lose withheld messages";
+    start(member_config(1));
+    for (unsigned i = 2; i <= 3; i++)
+        (void)sim_server_beside(server, 1, member_config(i));
+    sim_server_run(server, 20 * SECOND);
+    struct sim_client *admin = log_in("admin"), *c = log_in("u");
+    fill_jobs(admin, "A", "interest", "none", "");
+    fill_jobs(admin, "B", "interest", "all", ",'filter_subject':'B.first'");
+    fill_jobs(admin, "C", "interest", "explicit", "");
+    add_stream(admin, "D", ",'subjects':['D.*'],'retention':'interest'");
+    CU_ASSERT(has(add_consumer(c, "D", "none", push), "\"ack_floor\""));
+    struct sim_client *older = sim_peer_new(server, 6222);
+    sim_client_send(older,
+                    "CONNECT {\"name\":\"OLD\",\"cluster\":\"c\"}\r\n"
+                    "INFO {\"server_id\":\"OLD\",\"server_name\":\"old\",\"cluster\":\"c\",\"proto\":1}\r\n");
+    for (const char *name = "ABC"; *name != '\0'; name++)
+        sim_client_send(older, "RS+ A $JS.API.CONSUMER.MSG.NEXT.%c.c\r\n", *name);
+    sim_server_run(server, SECOND / 10);
+    CU_ASSERT(has(pull_jobs(c, "A"), loses));
+    CU_ASSERT(has(add_consumer(c, "D", "none", push), loses));
+    CU_ASSERT(has(pull_jobs(c, "B"), "B.first"));
+    CU_ASSERT(has(pull_jobs(c, "C"), "C.first"));
+    end();
+}
+
 static void test_a_push_consumer_waits_at_a_withheld_message(void)
 {
     static const char *const policies[] = {"none", "all"};
@@ -748,6 +777,83 @@ static void test_a_push_consumer_waits_at_a_withheld_message(void)
         CU_ASSERT(has(got, "A.secret") && has(got, "A.last"));
         end();
     }
+}
+
+static const char *worker_site_config(const char *permissions)
+{
+    return token_format("listen: \"10.0.0.2:4222\"\nleafnodes { remotes: [{url: "
+                        "\"nats://admin:p@10.0.0.1:7422\", account: A}] }\n" ACCOUNT("", "permissions {%s}"),
+                        quoted(permissions));
+}
+
+/* Starts a hub with the push consumer A.c, and a leaf node whose worker has had the first job. */
+static struct sim_server *start_worker_site(const char *permissions, const char *group,
+                                            struct sim_client **worker)
+{
+    start(config_with(DEFAULT, "publish: '>'"));
+    struct sim_server *site = sim_server_beside(server, 1, worker_site_config(permissions));
+    struct sim_client *admin = log_in("admin");
+    add_stream(admin, "A", ",'subjects':['A.*'],'retention':'interest'");
+    add_consumer(admin, "A", "none", token_format(",'deliver_subject':'to','deliver_group':'%s'", group));
+    *worker = connect_to(site, "\"user\":\"u\",\"pass\":\"p\"");
+    sim_client_send(*worker, "SUB to %s 1\r\n", group);
+    request(admin, "A.first", "_INBOX.r", "", "job");
+    CU_ASSERT(has(sim_client_sync(*worker), "A.first"));
+    return site;
+}
+
+static const char *next_jobs(const char *group)
+{
+    struct sim_client *admin = log_in("admin");
+    sim_client_send(admin, "SUB to %s 1\r\n", group);
+    sim_server_run(server, 5 * SECOND);
+    return sim_client_sync(admin);
+}
+
+static void test_a_new_deny_entry_of_a_working_receiver_loses_nothing(void)
+{
+    static const char *const before[] = {"publish: '>'", "subscribe {deny: other}"};
+    for (size_t i = 0; i < COUNT(before); i++) {
+        struct sim_client *worker;
+        struct sim_server *site = start_worker_site(before[i], "", &worker);
+        struct sim_client *admin = log_in("admin");
+        sim_client_send(admin, "PUB A.second 0\r\n\r\n"); /* The hub's answer is fresh at the reload. */
+        sim_client_expect(worker, "A.second");
+        CU_ASSERT(sim_server_reload(site, worker_site_config(WORKER)));
+        sim_server_run(server, SECOND / 50);
+        request(admin, "A.secret", "_INBOX.r", "", "job");
+        CU_ASSERT(!has(sim_client_sync(worker), "A.secret"));
+        CU_ASSERT_EQUAL(in_log("Withheld a message on \"A.secret\""), 1);
+        CU_ASSERT(has(next_jobs(""), "A.secret"));
+        end();
+    }
+}
+
+static void test_a_silent_server_holds_up_no_other_receiver(void)
+{
+    static const char *const groups[] = {"", "g"};
+    for (size_t i = 0; i < COUNT(groups); i++) {
+        struct sim_client *worker;
+        struct sim_server *site = start_worker_site(WORKER, groups[i], &worker);
+        sim_server_stall(site, SIM_STALL_PROCESS);
+        request(log_in("admin"), "A.secret", "_INBOX.r", "", "job");
+        CU_ASSERT(has(next_jobs(groups[i]), "A.secret"));
+        sim_server_stall(site, SIM_STALL_NONE);
+        end();
+    }
+}
+
+/* An answer has no room for this list, so the consumer asks about each message. */
+static void test_a_long_deny_list_withholds_only_what_it_covers(void)
+{
+    char list[1800] = "subscribe {deny: [A.secret";
+    for (unsigned i = 0; i < 100; i++)
+        snprintf(list + strlen(list), sizeof list - strlen(list), ", unrelated.%u%s", i, i == 99 ? "]}" : "");
+    struct sim_client *worker;
+    (void)start_worker_site(list, "", &worker);
+    request(log_in("admin"), "A.secret", "_INBOX.r", "", "job");
+    CU_ASSERT(has(next_jobs(""), "A.secret"));
+    end();
 }
 
 /* ---- the shared inbox ---- */
@@ -899,7 +1005,11 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_denied_message_leaves_under_no_other_subject),
     UNIT_TEST(test_a_worker_finishes_no_withheld_message),
     UNIT_TEST(test_a_worker_finishes_no_withheld_message_in_a_cluster),
+    UNIT_TEST(test_a_worker_cannot_drain_a_stream_at_an_older_server),
     UNIT_TEST(test_a_push_consumer_waits_at_a_withheld_message),
+    UNIT_TEST(test_a_new_deny_entry_of_a_working_receiver_loses_nothing),
+    UNIT_TEST(test_a_silent_server_holds_up_no_other_receiver),
+    UNIT_TEST(test_a_long_deny_list_withholds_only_what_it_covers),
     UNIT_TEST(test_a_user_with_grants_reads_only_inboxes_that_it_names),
     UNIT_TEST(test_calls_are_found_by_where_they_lead),
     UNIT_TEST(test_only_an_administrator_restores_through_an_import),

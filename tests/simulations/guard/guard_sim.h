@@ -42,4 +42,14 @@ extern struct sender_totals {
     unsigned named[10], refused;
 } sender_totals;
 
+/* Draws consumers of every ack policy on interest streams and work queues, and workers with deny entries
+ * beyond routes, gateways, leaf connections and imports. No message may leak, and none may be lost. */
+sim_run_fn withheld_sim;
+
+/* The rounds of withheld_sim in which a denied message was kept for a later worker, or went to another one.
+ */
+extern struct withheld_totals {
+    unsigned kept, shared;
+} withheld_totals;
+
 #endif

@@ -3,6 +3,7 @@
 #include "client/client_protocol.h"
 #include "delivery/api_guard.h"
 #include "delivery/get_reply.h"
+#include "delivery/receivers.h"
 #include "delivery/stamp.h"
 #include "delivery/withheld.h"
 #include "fabric/leaf/leaf_private.h"
@@ -37,6 +38,9 @@ static enum {
     LEAF_NODES_KEEP_THE_STAMP,
     IMPORTS_KEEP_THE_STAMP,
     HTTP_IGNORES_PERMISSIONS,
+    CONSUMERS_SEND_WITHOUT_SURVEY,
+    PEERS_ARE_NOT_ASKED,
+    GROUPS_IGNORE_SURVEYS,
 } bug;
 
 #define WRAP(name) __typeof__(name) __real_##name, __wrap_##name
@@ -175,6 +179,35 @@ bool __wrap_js_screen_allows_restore(slice requester, struct delivery_host *h, s
            __real_js_screen_allows_restore(requester, h, a, c, f);
 }
 
+WRAP(receivers_announce_denials);
+void __wrap_receivers_announce_denials(struct delivery *d)
+{
+    if (bug != CONSUMERS_SEND_WITHOUT_SURVEY)
+        __real_receivers_announce_denials(d);
+}
+
+WRAP(receivers_on_denies);
+void __wrap_receivers_on_denies(struct delivery *d, struct delivery_peer *p)
+{
+    if (bug != PEERS_ARE_NOT_ASKED)
+        __real_receivers_on_denies(d, p);
+}
+
+WRAP(receivers_would_withhold);
+bool __wrap_receivers_would_withhold(struct delivery *d, const struct origin *from, const struct sub *member,
+                                     const struct message *m)
+{
+    return bug != GROUPS_IGNORE_SURVEYS && __real_receivers_would_withhold(d, from, member, m);
+}
+
+static void test_no_withheld_message_is_lost(void)
+{
+    CU_ASSERT_EQUAL(sim_seeds_run(SEEDS, withheld_sim), 0);
+    CU_ASSERT(withheld_totals.kept > 0 && withheld_totals.shared > 0);
+    for (unsigned which = CONSUMERS_SEND_WITHOUT_SURVEY; which <= GROUPS_IGNORE_SURVEYS; which++)
+        CU_ASSERT(sim_seeds_find_bug(&bug, which, SEARCHED, withheld_sim));
+}
+
 static void test_the_server_does_for_a_user_only_what_it_may(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(SEEDS, behalf_sim), 0);
@@ -227,8 +260,12 @@ static void test_planted_faults_are_found(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_the_servers_agree_with_the_oracle),           UNIT_TEST(test_allowed_work_completes),
-    UNIT_TEST(test_every_message_names_its_true_sender),         UNIT_TEST(test_only_requests_reach_the_api),
-    UNIT_TEST(test_the_server_does_for_a_user_only_what_it_may), UNIT_TEST(test_planted_faults_are_found),
+    UNIT_TEST(test_the_servers_agree_with_the_oracle),
+    UNIT_TEST(test_allowed_work_completes),
+    UNIT_TEST(test_every_message_names_its_true_sender),
+    UNIT_TEST(test_only_requests_reach_the_api),
+    UNIT_TEST(test_the_server_does_for_a_user_only_what_it_may),
+    UNIT_TEST(test_planted_faults_are_found),
+    UNIT_TEST(test_no_withheld_message_is_lost),
 };
 UNIT_MAIN("guards, simulated", tests)

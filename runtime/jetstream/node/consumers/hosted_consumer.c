@@ -3,6 +3,7 @@
 #include "base/must.h"
 #include "base/turn_work.h"
 #include "codec/ack_text.h"
+#include "delivery/receivers.h"
 #include "jetstream/config/effects.h"
 #include "jetstream/api/reset.h"
 #include "jetstream/config/consumer_settings.h"
@@ -82,6 +83,28 @@ static void on_retry(void *ctx)
     consumer_resume(c->engine);
 }
 
+static enum consumer_verdict retry_soon(struct hosted_consumer *c)
+{
+    struct net_loop *l = c->stream->shard->loop;
+    net_arm(l, &c->retry, l->now + RETRY_NS, on_retry, c);
+    return CONSUMER_BACKPRESSURE;
+}
+
+static enum consumer_verdict survey(void *ctx, const struct consumer_message *m, uint64_t since)
+{
+    static const struct origin from = {.from = FROM_INTERNAL};
+    struct hosted_consumer *c = ctx;
+    struct delivery *d = c->stream->shard->delivery;
+    if (!receivers_may_deny(d))
+        return CONSUMER_TAKEN;
+    struct survey s = {.stored = m->subject, .seq = m->seq, .since = since};
+    receivers_survey(d, &from, c->stream->account, m->to, &s);
+    if (survey_is_pending(&s))
+        return retry_soon(c);
+    /* The pull of a denied worker can outlast that worker, and must not take the message along. */
+    return s.takes ? CONSUMER_TAKEN : s.denies ? CONSUMER_FORBIDDEN : CONSUMER_NO_INTEREST;
+}
+
 static enum consumer_verdict deliver(void *ctx, const struct consumer_message *m)
 {
     struct hosted_consumer *c = ctx;
@@ -103,8 +126,7 @@ static enum consumer_verdict deliver(void *ctx, const struct consumer_message *m
     case DELIVERY_NOT_NOW:
         break;
     }
-    net_arm(s->loop, &c->retry, s->loop->now + RETRY_NS, on_retry, c);
-    return CONSUMER_BACKPRESSURE;
+    return retry_soon(c);
 }
 
 static void answer(void *ctx, slice to, slice reply, slice hdr)
@@ -412,6 +434,7 @@ static int64_t ack_limit(void *ctx, const struct consumer_config *config)
 }
 
 static const struct consumer_sink sink = {.deliver = deliver,
+                                          .survey = survey,
                                           .answer = answer,
                                           .confirm = confirm,
                                           .interest = interest,

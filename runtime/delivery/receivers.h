@@ -1,0 +1,115 @@
+/* receivers.h: finds out, before a consumer sends a message, whether deny entries would withhold it from all
+ * of its receivers.
+ *
+ * A *survey* follows the path of a delivery without sending it. Each kind of receiver has an operation for
+ * that (delivery_ops.survey). Where the path leaves the server, the survey asks the peer, which makes its own
+ * survey. The notes (fabric/link/link.h) are
+ *
+ *     DENIES
+ *     SURVEY HOPS SINCE SEQ STORED SUBJECT ACCOUNT
+ *     SURVEYED FINDINGS HOPS SINCE SEQ STORED SUBJECT ACCOUNT [ENTRY...]
+ *     FORGET
+ *
+ * A server sends DENIES once on each connection, from the time that one of its clients has had a subscribe
+ * deny list or a peer has sent DENIES. Only such a peer is asked. So nothing is surveyed among servers
+ * without such clients, and the Go server and earlier releases get no question.
+ *
+ * The first question has the STORED subject ".", and its answer lists the deny entries of all receivers. Only
+ * a message that one of those covers needs a question of its own. An answer holds for RECEIVERS_VALID_NS, and
+ * is renewed while it is in use. FORGET ends the answers of its sender earlier. A peer that waits for another
+ * sends nothing, and the question is repeated. A leaf connection has the ACCOUNT ".".
+ *
+ * A message whose question does not fit into a note counts as denied. The table of answers is bounded, and a
+ * question is repeated after an eviction.
+ *
+ * The functions run on any loop that is online, and without an outbox lock. The match of the current message
+ * stays valid.
+ *
+ * Tests: test_guard_sim, test_on_behalf */
+#ifndef DELIVERY_RECEIVERS_H
+#define DELIVERY_RECEIVERS_H
+
+#include "delivery/delivery.h"
+
+#define RECEIVERS_VALID_NS INT64_C(200000000)
+
+struct survey {
+    /* The subject of the stored message. If it is empty, the survey collects `entries` instead. */
+    slice stored;
+    uint64_t seq; /* The message's sequence, so that no answer serves two messages. */
+    /* A number that changes when the subject gets its first subscriber, so that earlier answers end. */
+    uint64_t since;
+    unsigned hops;    /* The number of connections that the survey has crossed. */
+    bool recalls;     /* The survey uses the last answer for the stored subject, and asks no peer. */
+    bool is_in_group; /* The survey is at a queue member. */
+
+    bool takes;               /* A receiver would get the message. */
+    bool denies;              /* A deny entry would withhold it from a receiver. */
+    bool awaits_peer;         /* A peer has yet to answer. */
+    bool awaits_member;       /* That peer has a queue member, and has been silent for less than a second. */
+    struct codec_out entries; /* Each deny entry follows a space. After an overflow they stand for ">". */
+};
+
+/* Returns whether the survey must be repeated. One receiver that takes the message is enough, so a silent
+ * peer does not hold up the others. */
+static inline bool survey_is_pending(const struct survey *s)
+{
+    return s->awaits_member || (s->awaits_peer && !s->takes);
+}
+
+/* The state of a server. `receivers_free` accepts NULL. */
+struct receivers *receivers_new(struct env *);
+void receivers_free(struct receivers *);
+
+/* Returns whether a survey can find a deny entry. */
+static inline bool receivers_may_deny(const struct delivery *d)
+{
+    return atomic_load_explicit(&d->host->has_denials, memory_order_acquire);
+}
+
+/* Adds the receivers of a message on `subject` to the survey. */
+void receivers_survey(struct delivery *, const struct origin *, struct account *, slice subject,
+                      struct survey *);
+
+/* Adds one subscription, or the receivers beyond one connection. */
+void receivers_survey_sub(struct delivery *, const struct origin *, struct account *, const struct sub *,
+                          slice subject, struct survey *);
+void receivers_survey_peer(struct delivery *, struct account *, struct delivery_peer *, slice subject,
+                           struct survey *);
+
+/* Returns whether the peer of this queue member has lately answered that it would withhold the delivery. */
+bool receivers_would_withhold(struct delivery *, const struct origin *, const struct sub *,
+                              const struct message *);
+
+/* These serve a client with a deny list, so every peer that makes surveys has sent DENIES, or is about to.
+ * They return whether another kind of peer subscribes to the subject, and whether one has a route or gateway.
+ */
+bool receivers_include_older_server(struct delivery *, struct account *, slice subject);
+bool receivers_have_older_member(struct delivery *);
+
+/* ---- connections and their notes ---- */
+
+/* Reports that a client has a deny list that covers stored messages. When it returns, every connection has
+ * DENIES in its outbox. */
+void receivers_announce_denials(struct delivery *);
+
+/* Reports that such a client has joined a queue group, or has got its deny list after it had subscribed. The
+ * peers that have an answer get FORGET, up to five times a second. */
+void receivers_changed(struct delivery *);
+
+/* [the connection's loop] A connection joins when other loops may write to it, before it sends any interest.
+ * It must leave before it is freed, and may leave without having joined. */
+void receivers_join(struct delivery *, struct delivery_peer *);
+void receivers_leave(struct delivery_host *, struct delivery_peer *);
+
+/* [the connection's loop] These handle DENIES, FORGET, SURVEY and SURVEYED. `from` is the origin of
+ * the peer's messages. `a` is the account of the question, or NULL if this server does not know it. */
+void receivers_on_denies(struct delivery *, struct delivery_peer *);
+void receivers_on_forget(struct delivery *, struct delivery_peer *);
+void receivers_on_question(struct delivery *, struct delivery_peer *, const struct origin *from,
+                           struct account *a, slice words);
+void receivers_on_answer(struct delivery *, struct delivery_peer *, slice words);
+/* Returns the ACCOUNT of a question. */
+slice receivers_account_in(slice words);
+
+#endif
