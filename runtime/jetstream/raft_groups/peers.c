@@ -165,6 +165,15 @@ static void warn_of_peer(const struct peer_table *b, slice name, uint64_t flags)
                 LOG_SLICE(name));
 }
 
+/* A group without entries may not know its members yet. */
+static bool is_outsider(const struct js_cluster *c, const struct js_peer *p)
+{
+    if (c->meta.group == NULL || slice_eq(p->cluster, c->options.cluster))
+        return false;
+    const struct raft_status s = js_group_state(c->meta.group);
+    return s.pindex > 0 && !js_group_has_member(&s, p->id);
+}
+
 static void on_stats(struct peer_table *b, const struct internal_msg *l)
 {
     struct peer_event *told = peer_event_read(l->data, false);
@@ -177,6 +186,7 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
     peer_event_to_peer(told, env_mono_ns(b->cluster->options.env), &peer);
     peer.reported_at = env_mono_ns(b->cluster->options.env);
     peer.own_clock = env_wall_ns(b->cluster->options.env) - env_mono_ns(b->cluster->options.env);
+    peer.is_outsider = is_outsider(b->cluster, &peer);
     struct known *k = find(b, peer.id);
     /* After an allocation failure a server's statistics can lack its usage. The previous ones then hold. */
     bool partial = k != NULL && k->peer.online && k->peer.selectable && peer.jetstream && !peer.selectable &&

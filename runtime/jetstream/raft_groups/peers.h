@@ -57,6 +57,7 @@ struct js_peer {
     bool is_midge;
     bool reports_erases; /* it announces JS_PEER_REPORTS_ERASES */
     bool knows_backoff;  /* it announces JS_PEER_BACKOFF */
+    bool is_outsider;    /* At its last report it was in another cluster, and no member of the meta group. */
     bool has_tier;       /* its configuration has a tier */
     bool has_open_port;  /* It has reported since this process began, and without JS_PEER_HTTP_PASSWORD. */
     bool has_clock;

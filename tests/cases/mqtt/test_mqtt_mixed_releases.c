@@ -126,7 +126,41 @@ static void an_import_outlasts_a_handover_of_the_importer(void)
     end();
 }
 
+/* The first two servers are a leaf cluster. The next two are the hub of its system account, and the last is
+ * its other hub. None has a domain. */
+static void an_older_hub_with_its_own_jetstream_prevents_no_other_queue(void)
+{
+#define STORE(more)                                                                              \
+    "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G\n" more "}\nno_auth_user: a\n" \
+    "accounts { A { jetstream: on, users: [{user: a, password: p}] }\n"                          \
+    "S { users: [{user: s, password: p}] } }\nsystem_account: S\n"
+#define PAIR    "cluster { name: %s, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }\n"
+#define LISTENS "leafnodes { listen: \"10.0.0.%u:7422\" }\n"
+    third_server = RELEASE_0_6_0;
+    while (count < 2)
+        add_server("",
+                   STORE("extension_hint: no_extend") PAIR
+                   "leafnodes { remotes: [{url: \"nats://s:p@10.0.0.3:7422\", account: S}\n"
+                   "{url: \"nats://a:p@10.0.0.5:7422\", account: A}] }",
+                   "c", count + 1, (count ^ 1) + 1);
+    while (count < 4)
+        add_server("", STORE("") PAIR LISTENS, "h", count + 1, (count ^ 1) + 1, count + 1);
+    add_server("", STORE("") LISTENS, 5u);
+    run(15);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    subscribe_and_leave(4, 's', SUBSCRIBE_T);
+    run(40);
+    sim_server_end(servers[4], SIM_END_KILL);
+    publish(log_in(1, 'p', false), TO("t", 1), 'm', 1);
+    run(5);
+    sim_server_again(servers[4], config);
+    run(15);
+    CU_ASSERT(receives(log_in(4, 's', true), "m"));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(an_older_hub_with_its_own_jetstream_prevents_no_other_queue),
     UNIT_TEST(an_import_gets_its_queue_when_the_last_server_is_upgraded),
     UNIT_TEST(an_older_server_that_joins_ends_the_queue),
     UNIT_TEST(an_import_outlasts_the_leaders_of_the_importer),

@@ -171,7 +171,8 @@ static bool knows_queues(const struct js_peer *p, const struct js_peer *own)
  * server without remotes announces no features. */
 static bool has_other_streams(const struct js_peer *p, const struct js_peer *own)
 {
-    return p->jetstream && ((p->cluster.len == 0 && !p->is_midge) || !slice_eq(p->domain, own->domain));
+    return p->jetstream &&
+           (p->is_outsider || (p->cluster.len == 0 && !p->is_midge) || !slice_eq(p->domain, own->domain));
 }
 
 /* Forwarding queues came with the same release as that consumer setting. */
