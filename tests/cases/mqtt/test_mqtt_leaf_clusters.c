@@ -524,8 +524,11 @@ static void a_leader_in_the_extended_hub_forwards_to_a_second_hub(void)
     for (unsigned from = 0; from <= SECOND_HUB_SERVER; from += SECOND_HUB_SERVER) {
         extend_one_of_two_hubs();
         send_from(1, 1, '0');
-        for (unsigned i = 1; i < 3; i++)
+        for (unsigned i = 1; i < 3; i++) {
             sim_server_end(servers[i], SIM_END_KILL);
+            /* Otherwise the hub keeps the member's bridge until its pings time out. */
+            sim_reset(sim_server_host(servers[i]), sim_server_host(servers[OTHER]));
+        }
         run(10);
         publish_in_an_outage(from, 0, SECOND_HUB_SERVER);
         CU_ASSERT(session_gets(0, 's', "012") && session_gets(SECOND_HUB_SERVER, 's', "012"));
