@@ -99,6 +99,10 @@ static const struct exemption exemptions[] = {
     /* The reply to its creation does not wait for the files of a consumer that is not durable. */
     {"ephemeral-ends-in-a-crash", ALLOWED, "^..C. state:  is null", "^consumer <C> named.*" CRASH, {NULL}},
 
+    /* With a sync interval, a power cut could take a redriven message, so its letter stays until it is finished. */
+    {"redrive-keeps-the-letter", ALLOWED, "^D state: /message", "^api S.*REDRIVE.*\\[subject has more]",
+     {"^servers.*sync_interval"}},
+
     /* ---- limits ---- */
 
     /* As in the Go server, a replicated stream counts the writes in flight against its limits, but not their
