@@ -100,10 +100,13 @@ static void store_jwt_details(struct leaf *f, const struct leaf_check *c)
 
 /* Applies changed permissions. A peer filters messages and interest by the permissions that it received in
  * the handshake, and never sends withheld interest later. So wider permissions need a reconnect, while this
- * side alone enforces narrower ones. */
+ * side alone enforces narrower ones. But a peer whose forwarding queue can no longer be read must learn that,
+ * because it then has to send its MQTT messages directly. */
 static void apply_changed_permissions(struct leaf *f, const struct leaf_rules *before)
 {
-    if (!leaf_rules_cover(before, leaf_rules_of(f))) {
+    const bool loses_queues = f->peer_follows && leaf_rules_bar_mqtt_queues(leaf_rules_of(f)) &&
+                              !leaf_rules_bar_mqtt_queues(before);
+    if (loses_queues || !leaf_rules_cover(before, leaf_rules_of(f))) {
         link_log(&f->link, LOG_INF,
                  "Closing the connection so that the leaf node learns its new permissions");
         link_close(&f->link, "Client Closed");

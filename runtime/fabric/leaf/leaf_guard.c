@@ -188,6 +188,11 @@ bool leaf_withholds_mqtt_state(const struct leaf *f, struct delivery *d, slice s
     return hides_mqtt_state(f, d, reply_prefix_strip(subject), topic, false);
 }
 
+bool leaf_bars_mqtt_queues(const struct leaf *f, struct delivery *d)
+{
+    return leaf_rules_bar_mqtt_queues(leaf_rules_of(f)) && !extends_jetstream(f, d);
+}
+
 /* ---- from the peer ---- */
 
 bool leaf_peer_may_publish(struct link *l, slice subject)

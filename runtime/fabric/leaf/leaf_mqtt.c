@@ -350,7 +350,7 @@ static bool peer_can_follow(struct leaf *f, struct delivery *d)
         }
         d->depth--;
     }
-    return f->peer_follows && !leaf_withholds_mqtt_state(f, d, SLICE_LIT(MQTT_HELLO), SLICE_EMPTY);
+    return f->peer_follows && !leaf_bars_mqtt_queues(f, d);
 }
 
 static bool is_forwarded(struct leaf *f, struct delivery *d, slice reply)
@@ -475,6 +475,9 @@ bool leaf_mqtt_stops(struct leaf *f, struct delivery *d, const struct origin *fr
         return stops_hello(f, d, m->data);
     if (mqtt_followed_domain(m->subject, m->reply).len > 0)
         return stops_follower(f, d, from, mqtt_followed_domain(m->subject, m->reply));
+    /* A queue still delivers to its last follower, which gets the direct copy too. */
+    if (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) && leaf_bars_mqtt_queues(f, d))
+        return true;
     if (mqtt_stored_topic(m->subject).len > 0)
         return is_forwarded(f, d, m->reply) || awaits_own_store(f, d, from, m->reply) ||
                was_mapped_from_peer(f, m->hdr) ||

@@ -383,6 +383,8 @@ bool leaf_has_system_link(const struct leaf *f, struct delivery *d);
 bool leaf_shares_jetstream(struct delivery *d, const struct delivery_peer *to);
 /* [any, online] Returns whether the message belongs to MQTT sessions in which the peer has no part. */
 bool leaf_withholds_mqtt_state(const struct leaf *f, struct delivery *d, slice subject, slice topic);
+/* Returns whether the permissions keep each side from following the other's $MQTT_msgs. */
+bool leaf_bars_mqtt_queues(const struct leaf *f, struct delivery *d);
 /* leaf_mqtt.c: [any, online] Returns whether an edge server keeps this interest from its hub. */
 bool leaf_mqtt_hides(const struct leaf *f, slice subject);
 /* Stops hiding MQTT interest if the peer's message shows that a server on its side uses this domain's MQTT

@@ -7,6 +7,7 @@
 #include "base/must.h"
 
 #include "delivery/mqtt_edge.h"
+#include "delivery/mqtt_forward.h"
 #include <midge/headers.h>
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -42,7 +43,7 @@ struct leaf_rules {
      * second entry for each call would double the INFO. */
     struct codec_permission advertised;
     slice domain; /* Empty unless the user has grants. */
-    bool same_domain, hub_knows_queues, checks_deliveries;
+    bool same_domain, hub_knows_queues, checks_deliveries, hub_bars_mqtt_queues;
 };
 
 /* ---- construction ---- */
@@ -135,6 +136,26 @@ static bool may_allow_part_of(const struct codec_permission *p, slice subject)
     return some;
 }
 
+/* A server that serves MQTT from the other side's JetStream looks the sessions' stream up or creates it. */
+static bool allows_mqtt_api(const struct codec_permission *p)
+{
+    static const char *const calls[] = {"$JS.API.STREAM.INFO.$MQTT_sess", "$JS.API.STREAM.CREATE.$MQTT_sess",
+                                        "$JS.*.API.STREAM.INFO.$MQTT_sess",
+                                        "$JS.*.API.STREAM.CREATE.$MQTT_sess"};
+    bool some = false;
+    for (size_t i = 0; !some && i < sizeof calls / sizeof calls[0]; i++)
+        some = may_allow_part_of(p, slice_str(calls[i]));
+    return some;
+}
+
+/* Repeats the hub's leaf_rules_hides_mqtt_state on the lists of its INFO. */
+static bool hub_hides_mqtt_state(const struct leaf_rules *r, const struct leaf_rules_config *c)
+{
+    const slice hello = SLICE_LIT(MQTT_HELLO);
+    return c->sends != NULL && c->gets != NULL && !allows_mqtt_api(c->sends) && !allows_mqtt_api(c->gets) &&
+           !(permissions_publish(r->quiet, NULL, hello) && permissions_receive(r->quiet, hello, SLICE_EMPTY));
+}
+
 /* Sets `advertised` and `domain`. Returns false on allocation failure. */
 static bool extend_grants_to_domain(struct leaf_rules *r, slice domain)
 {
@@ -157,8 +178,10 @@ struct leaf_rules *leaf_rules_new(const struct leaf_rules_config *c)
     r->checks_deliveries = c->checks_deliveries;
     r->user = c->user == NULL ? NULL : permissions_ref(c->user);
     if ((r->user == NULL || parse_user_permissions(r, permissions_json(r->user))) &&
-        extend_grants_to_domain(r, c->domain) && compile(r, c))
+        extend_grants_to_domain(r, c->domain) && compile(r, c)) {
+        r->hub_bars_mqtt_queues = hub_hides_mqtt_state(r, c);
         return r;
+    }
     leaf_rules_free(r);
     return NULL;
 }
@@ -309,18 +332,6 @@ bool leaf_rules_may_open_get(const struct leaf_rules *r, slice subject)
            permissions_deliver(r->quiet, subject, SLICE_EMPTY);
 }
 
-/* A server that serves MQTT from the other side's JetStream looks the sessions' stream up or creates it. */
-static bool allows_mqtt_api(const struct codec_permission *p)
-{
-    static const char *const calls[] = {"$JS.API.STREAM.INFO.$MQTT_sess", "$JS.API.STREAM.CREATE.$MQTT_sess",
-                                        "$JS.*.API.STREAM.INFO.$MQTT_sess",
-                                        "$JS.*.API.STREAM.CREATE.$MQTT_sess"};
-    bool some = false;
-    for (size_t i = 0; !some && i < sizeof calls / sizeof calls[0]; i++)
-        some = may_allow_part_of(p, slice_str(calls[i]));
-    return some;
-}
-
 bool leaf_rules_hides_mqtt_state(const struct leaf_rules *r, slice subject, bool from_peer)
 {
     /* Requests for retained messages concern only the two ends of this connection. */
@@ -330,6 +341,12 @@ bool leaf_rules_hides_mqtt_state(const struct leaf_rules *r, slice subject, bool
         return false;
     /* The subscribe list counts because this server may be the one that uses the other's JetStream. */
     return !allows_mqtt_api(&r->rights.publish) && !allows_mqtt_api(&r->rights.subscribe);
+}
+
+bool leaf_rules_bar_mqtt_queues(const struct leaf_rules *r)
+{
+    return r->hub_bars_mqtt_queues || leaf_rules_hides_mqtt_state(r, SLICE_LIT(MQTT_HELLO), true) ||
+           leaf_rules_hides_mqtt_state(r, SLICE_LIT(MQTT_HELLO), false);
 }
 
 /* Returns whether each entry of `narrow` lies within one of `wide`. */

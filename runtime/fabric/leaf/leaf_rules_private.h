@@ -77,6 +77,8 @@ bool leaf_rules_may_open_get(const struct leaf_rules *r, slice subject);
 /* MQTT's own subjects pass an allow list only for a peer that shares the sessions' streams. Returns whether
  * `subject` is one of them, and the user's lists allow neither it nor the API of those streams. */
 bool leaf_rules_hides_mqtt_state(const struct leaf_rules *r, slice subject, bool from_peer);
+/* Returns whether the hub drops the requests or replies of MQTT's forwarding queues. Both ends can tell. */
+bool leaf_rules_bar_mqtt_queues(const struct leaf_rules *r);
 /* Describes the rule that has refused a message, as permissions_rule does. */
 const char *leaf_rules_why(const struct leaf_rules *r, bool from_peer, slice subject, slice queue,
                            slice topic, char text[PERMISSIONS_RULE_TEXT]);

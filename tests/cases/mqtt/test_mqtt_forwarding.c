@@ -270,6 +270,41 @@ static void a_mapping_keeps_the_qos_without_a_forwarding_queue(void)
     }
 }
 
+#define HUB_WITH_USER                                                                                \
+    JETSTREAM HUB "no_auth_user: a\naccounts { A { jetstream: on, users: [{user: a, password: p},\n" \
+                  "{user: site, password: p%s}] } }"
+
+/* The queues exist when a reload leaves the link's user only its topic, or `$MQTT.>` in one direction. */
+static void messages_go_directly_after_the_link_has_lost_its_queues(void)
+{
+    static const char *const lists[] = {"publish: [t], subscribe: [t]",
+                                        "publish: [t, \"$MQTT.>\"], subscribe: [t]",
+                                        "publish: [t], subscribe: [t, \"$MQTT.>\"]"};
+    for (unsigned kind = 0; kind < 12; kind++) {
+        char narrow[2048];
+        add_server("", HUB_WITH_USER, "");
+        const int kept = (int)(strlen(config) - strlen("}] } }"));
+        snprintf(narrow, sizeof narrow, "%.*s, permissions: {%s}}] } }", kept, config, lists[kind % 3]);
+        add_server("", kind % 6 < 3 ? SITE("one") : STORE("max_file: 1G") LINK);
+        run(3);
+        for (unsigned i = 0; i < 2; i++)
+            subscribe_and_leave(i, 's', SUBSCRIBE_T);
+        run(5);
+        send_as(log_in(1, 'p', false), 1, '1');
+        run(5);
+        NEED(sim_server_reload(servers[0], narrow));
+        if (kind >= 6) /* Its queue then has no follower to deliver to. */
+            crash();
+        run(10);
+        send_as(log_in(1, 'q', false), 1, '2');
+        run(1);
+        send_as(log_in(0, 'r', false), 1, '3');
+        for (unsigned i = 0; i < 2; i++)
+            CU_ASSERT(receives(log_in(i, 's', true), "123"));
+        end();
+    }
+}
+
 /* The hub sends the live message to each server of the cluster. */
 static void map_in_a_leaf_cluster(bool has_queue)
 {
@@ -943,6 +978,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_server_without_mqtt_keeps_the_qos_of_an_imported_response),
     UNIT_TEST(leaf_nodes_without_a_domain_have_forwarding_queues),
     UNIT_TEST(a_mapping_keeps_the_qos_without_a_forwarding_queue),
+    UNIT_TEST(messages_go_directly_after_the_link_has_lost_its_queues),
     UNIT_TEST(a_leaf_cluster_makes_one_copy_of_a_mapped_message),
     UNIT_TEST(a_republished_copy_survives_its_server),
     UNIT_TEST(the_copy_of_a_sourced_message_survives_its_server),
