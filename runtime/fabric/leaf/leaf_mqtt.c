@@ -13,12 +13,15 @@
 #include <midge/headers.h>
 #include <midge/subject.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #define SITE_KEY    ",\"midge_mqtt_site\":\""
 #define STORE_KEY   ",\"midge_mqtt_store\":\""
 #define EXTENDS_KEY ",\"midge_mqtt_extends\":\""
 /* The header of a mapped copy, with the hash of the side that has published the original. */
 #define MAPPED_FROM "Nmqtt-Mapped-From"
+/* One of MQTT's requests to JetStream, without "$JS." and a domain. */
+#define SESSIONS_INFO "API.STREAM.INFO.$MQTT_sess"
 
 /* The subjects of an edge server's streams, and of the PubAcks that show a takeover. */
 static const char *const wide_subjects[] = {"$MQTT.msgs.>", "$MQTT.rmsgs.>", "$MQTT.qos2.in.>", "$MQTT.out.>",
@@ -48,8 +51,7 @@ static bool maps_api(const struct account *a)
 {
     const struct share *share = account_share(a);
     return share != NULL && share->mappings != NULL &&
-           account_mappings_kind(share->mappings, SLICE_LIT("$JS.API.STREAM.INFO.$MQTT_sess")) !=
-               MAPPING_KEEPS;
+           account_mappings_kind(share->mappings, SLICE_LIT("$JS." SESSIONS_INFO)) != MAPPING_KEEPS;
 }
 
 static bool uses_own_streams(const struct leaf *f)
@@ -88,17 +90,42 @@ void leaf_mqtt_get_own_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
         hash_name8(o->info.domain, hash);
 }
 
-/* Returns the other domain that has the sessions of this server's MQTT clients, or an empty slice. */
-static slice remote_store_of(const struct leaf *f)
+/* Returns the domain to which the account maps MQTT's requests, or an empty slice. It lies in `out`. */
+static slice mapped_domain_of(const struct account *a, struct codec_out *out)
+{
+    slice token, domain;
+    if (!maps_api(a) ||
+        account_mappings_apply(account_share(a)->mappings, SLICE_LIT("$JS." SESSIONS_INFO), 0, out) !=
+            MAPPING_DONE ||
+        !codec_out_ok(out))
+        return SLICE_EMPTY;
+    slice rest = codec_out_slice(out);
+    return codec_subject_token(&rest, &token) && slice_eq_str(token, "$JS") &&
+                   codec_subject_token(&rest, &domain) && slice_eq_str(rest, SESSIONS_INFO)
+               ? domain
+               : SLICE_EMPTY;
+}
+
+/* Returns whether another server has the sessions of this one's MQTT clients, and then writes the hash of its
+ * domain. An empty default_js_domain stands for a hub without a domain. */
+static bool get_remote_store(const struct leaf *f, char hash[MQTT_NAME_HASH])
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
+    struct codec_out mapped = {.grow = delivery_text_grow};
     slice domain = o->mqtt_domain;
+    bool is_open = false;
     for (size_t i = 0; i < o->redirected_account_count; i++) {
-        if (o->redirected_domains[i].len > 0 &&
-            slice_eq(o->redirected_accounts[i], f->principal.account->name))
-            domain = o->redirected_domains[i];
+        if (!slice_eq(o->redirected_accounts[i], f->principal.account->name))
+            continue;
+        is_open = o->redirected_domains[i].len == 0;
+        domain = is_open ? domain : o->redirected_domains[i];
     }
-    return o->serves_mqtt && !slice_eq(domain, o->info.domain) ? domain : SLICE_EMPTY;
+    if (domain.len == 0)
+        domain = mapped_domain_of(f->principal.account, &mapped);
+    const bool is_remote = domain.len > 0 ? !slice_eq(domain, o->info.domain) : is_open;
+    hash_name8(domain, hash);
+    free(mapped.ptr);
+    return o->serves_mqtt && is_remote;
 }
 
 static void put_hash(struct codec_out *out, const char *key, const char hash[MQTT_NAME_HASH])
@@ -128,8 +155,7 @@ void leaf_mqtt_put_site(const struct leaf *f, struct codec_out *out)
     if (is_site(f)) {
         leaf_mqtt_get_own_hash(f, hash);
         put_hash(out, SITE_KEY, hash);
-    } else if (f->link.dial != NULL && f->link.peer.spoke && remote_store_of(f).len > 0) {
-        hash_name8(remote_store_of(f), hash);
+    } else if (f->link.dial != NULL && f->link.peer.spoke && get_remote_store(f, hash)) {
         put_hash(out, STORE_KEY, hash);
     }
     hash_name8(leaf_nodes_of(f)->options.info.domain, hash);
@@ -191,10 +217,11 @@ static slice hash_of_side(const struct leaf *f, char hash[MQTT_NAME_HASH])
 }
 
 /* Returns whether the peer's publishers write to a stream on this side, so that their mapped copies can be
- * made from those writes. */
+ * made from those writes. The empty domain is also that of a server that only passes them on. */
 static bool writes_here(const struct leaf *f, struct delivery *d)
 {
-    return f->is_mqtt_guest || (f->is_extension && mqtt_store_listens(d, f->principal.account));
+    return (f->is_mqtt_guest && leaf_nodes_of(f)->options.info.domain.len > 0) ||
+           ((f->is_mqtt_guest || f->is_extension) && mqtt_store_listens(d, f->principal.account));
 }
 
 /* Every server of a leaf cluster gets the live message, and the one that the hub has chosen makes the copy

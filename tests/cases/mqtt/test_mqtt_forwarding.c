@@ -833,11 +833,18 @@ static void a_server_without_jetstream_knows_of_a_store_without_a_leader(void)
 /* The stream has room for the message, but not for the longer headers of its copy. Then the hub crashes. */
 static void a_publisher_waits_for_the_mapped_copy_in_its_own_store(void)
 {
+    static const struct {
+        const char *hub, *mqtt, *leaf;
+    } ways[] = {{JETSTREAM, "js_domain: hub", ""},
+                {STORE("max_file: 1G") "default_js_domain { \"$G\": \"\" }\n", "",
+                 "default_js_domain { \"$G\": \"\" }\n"},
+                {JETSTREAM, "", "mappings { \"$JS.API.>\": \"$JS.hub.API.>\" }\n"}};
     char hub[sizeof config];
-    for (uint8_t qos = 1; qos <= 2; qos++) {
-        add_server("", JETSTREAM HUB "mappings { old: t }");
+    for (unsigned kind = 0; kind < 2 * sizeof ways / sizeof ways[0]; kind++) {
+        const uint8_t qos = 1 + kind % 2;
+        add_server("", "%s" HUB "mappings { old: t }", ways[kind / 2].hub);
         memcpy(hub, config, sizeof hub);
-        add_server("js_domain: hub", LINK);
+        add_server(ways[kind / 2].mqtt, "%s" LINK, ways[kind / 2].leaf);
         run(3);
         subscribe_and_leave(0, 's', SUBSCRIBE_T);
         struct sim_client *c = log_in(1, 'p', false);
