@@ -27,13 +27,24 @@ static void pass_on(struct held_ack *h)
     mqtt_held_ack_free(h);
 }
 
+static bool waits_for_copy(const struct mqtt_reply *r)
+{
+    enum { WRONG_STREAM = 10060 }; /* the refusal of MQTT_ONLY_COPY_LINE */
+    struct mqtt_js_response answer;
+    if (slice_starts(r->data, SLICE_LIT("{\"stream\"")))
+        return true;
+    mqtt_parse_response(r, &answer);
+    free(answer.memory);
+    return answer.error.err_code == WRONG_STREAM;
+}
+
 static void on_original(void *ctx, const struct mqtt_reply *r)
 {
     struct held_ack *h = ctx;
     buf_slice(&h->ack, r->data);
     if (r->failed != NULL)
         mqtt_held_ack_free(h);
-    else if (h->copy == NULL || !slice_starts(r->data, SLICE_LIT("{\"stream\"")))
+    else if (h->copy == NULL || !waits_for_copy(r))
         pass_on(h);
 }
 

@@ -11,6 +11,12 @@
 #include "delivery/mqtt_edge.h"
 #include "mqtt/core/core.h"
 
+/* The header of a mark (mqtt/upkeep/releases.c) whose message had no mapped copy. */
+#define MQTT_UNCOPIED "Nmqtt-Uncopied"
+/* A write with this header line is made only for its mapped copy, which does not inherit it. Every stream
+ * refuses the write itself, and that refusal is held like a PubAck. */
+#define MQTT_ONLY_COPY_LINE "Nats-Expected-Stream:.\r\n"
+
 struct held_ack;
 
 /* Sets held->instead, and points *confirmation at the copy's reply subject, which lies in `room`. Returns

@@ -1,6 +1,7 @@
 /* Handles PUBLISH and PUBREL from MQTT clients, and sends their acknowledgements in order. */
 
 #include "mqtt/publish/publish.h"
+#include "mqtt/publish/held_ack.h"
 #include "delivery/stamp.h"
 #include "base/list.h"
 #include "base/must.h"
@@ -501,20 +502,71 @@ static void end_loading(struct mqtt_ack *a)
     net_conn_unhold(&c->conn);
 }
 
+static void on_copy_requested(void *ctx, const struct mqtt_reply *r)
+{
+    struct mqtt_ack *a = ctx;
+    struct mqtt_js_response answer;
+    mqtt_parse_response(r, &answer);
+    if (r->failed != NULL || answer.outcome == MQTT_TRANSIENT)
+        mqtt_ack_fail(a, &answer);
+    free(answer.memory);
+    mqtt_ack_settle(a); /* As in on_mark_loaded. NOLINTNEXTLINE(clang-analyzer-unix.Malloc) */
+    end_loading(a);
+}
+
+/* Repeats the write of a marked message for a server that maps it beyond a leaf link. Returns false if there
+ * is no reply to wait for. */
+static bool request_mapped_copy(struct mqtt_ack *a, slice id)
+{
+    const struct mqtt_js_message *staged = &a->loaded->message;
+    struct codec_out subject = {.grow = delivery_text_grow}, hdr = {.grow = delivery_text_grow};
+    slice topic, flags;
+    if (!codec_headers_get(staged->hdrs, SLICE_LIT("Nmqtt-Subject"), &topic) || topic.len == 0 ||
+        !codec_headers_get(staged->hdrs, SLICE_LIT("Nmqtt-Pub"), &flags))
+        return false; /* release() refuses it. */
+    codec_out_put(&subject, SLICE_LIT(QUEUES_TOPICS));
+    codec_out_put(&subject, topic);
+    codec_out_put(&hdr, SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:2\r\n"));
+    if (flags.len >= 2 && (hex_digit(flags.ptr[1]) & 1) &&
+        !mqtt_settings_now(a->session->account->host).no_v5)
+        codec_out_put(&hdr, SLICE_LIT(MQTT_RETAIN_LINE));
+    codec_out_put(&hdr, SLICE_LIT(MQTT_ONLY_COPY_LINE));
+    mqtt_properties_lines(staged->hdrs, &hdr);
+    put_line(&hdr, "Nats-Msg-Id:", id);
+    codec_out_put(&hdr, SLICE_LIT("\r\n"));
+    const struct mqtt_request q = {.kind = "MM",
+                                   .subject = codec_out_slice(&subject),
+                                   .hdr = codec_out_slice(&hdr),
+                                   .body = staged->data};
+    const bool sent = codec_out_ok(&subject) && codec_out_ok(&hdr) &&
+                      mqtt_send_request(a->session->account, a->client->conn.loop, &q, on_copy_requested, a);
+    if (sent)
+        mqtt_ack_wait(a);
+    else
+        mqtt_ack_fail(a, &MQTT_NO_MEMORY);
+    free(subject.ptr);
+    free(hdr.ptr);
+    return sent;
+}
+
 static void on_mark_loaded(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
     struct mqtt_js_response answer;
     char id[MQTT_RECORD_SUBJECT];
+    slice unused;
     if (mqtt_parse_response(r, &answer))
         a->is_marked = slice_eq(answer.message.data,
                                 mqtt_release_id(mqtt_of(a->client)->account, &a->loaded->message, id));
     else if (answer.outcome != MQTT_ABSENT)
         mqtt_ack_fail(a, &answer);
+    const bool waits = a->is_marked &&
+                       codec_headers_get(answer.message.hdrs, SLICE_LIT(MQTT_UNCOPIED), &unused) &&
+                       request_mapped_copy(a, answer.message.data);
     free(answer.memory);
-    mqtt_ack_settle(a); /* The wait for the staged message is still open, so `a` lives on.
-                         * NOLINTNEXTLINE(clang-analyzer-unix.Malloc) */
-    end_loading(a);
+    mqtt_ack_settle(a); /* The wait for the staged message is still open, so `a` lives on. */
+    if (!waits)
+        end_loading(a); /* NOLINT(clang-analyzer-unix.Malloc) */
 }
 
 /* An earlier connection may have begun the release of a message that it has staged. */

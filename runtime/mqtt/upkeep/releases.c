@@ -3,7 +3,8 @@
  * time.
  *
  * A *mark* is a message in $MQTT_qos2in whose subject is that of the staged message, "-" and its sequence.
- * Its body is the ID. The staged message stays, because a capturing stream may still lack it.
+ * Its body is the ID. The staged message stays, because a capturing stream may still lack it. The header
+ * MQTT_UNCOPIED says that $MQTT_msgs had no mapped copy, which the server beyond a leaf link may owe.
  *
  * A sweep reads $MQTT_qos2in, asks the leader of $MQTT_msgs about each staged message, and deletes the marks
  * whose message has gone. It runs only when IDs that no sweep has covered are on their way out, which takes
@@ -11,6 +12,7 @@
  * first loop. */
 #include "mqtt/publish/publish.h"
 #include "base/must.h"
+#include "mqtt/publish/held_ack.h"
 #include "mqtt/upkeep/upkeep.h"
 
 #include <midge/headers.h>
@@ -80,16 +82,17 @@ static bool next_message(struct sweep *s, struct mqtt_js_response *answer)
            load(s, body, on_message);
 }
 
-static bool on_id(struct sweep *s, struct mqtt_js_response *answer)
+static bool write_mark(struct sweep *s, bool lacks_copy)
 {
     const struct mqtt_js_message *staged = &s->current.message;
-    char id[MQTT_RECORD_SUBJECT], hdr[MQTT_NAME] = "";
+    char id[MQTT_RECORD_SUBJECT], hdr[MQTT_NAME] = "", line[sizeof "Nmqtt-Domain:\r\n" + MQTT_HASH] = "";
     struct codec_out subject = {.grow = delivery_text_grow};
     slice domain;
-    if (!answer->duplicate)
-        return next_message(s, answer);
+    static_assert(sizeof hdr > sizeof line + sizeof "NATS/1.0\r\n" MQTT_UNCOPIED ":1\r\n\r\n");
     if (codec_headers_get(staged->hdrs, SLICE_LIT("Nmqtt-Domain"), &domain) && domain.len == MQTT_HASH)
-        snprintf(hdr, sizeof hdr, "NATS/1.0\r\nNmqtt-Domain:%.*s\r\n\r\n", LOG_SLICE(domain));
+        snprintf(line, sizeof line, "Nmqtt-Domain:%.*s\r\n", (int)MQTT_HASH, (const char *)domain.ptr);
+    if (line[0] != '\0' || lacks_copy)
+        snprintf(hdr, sizeof hdr, "NATS/1.0\r\n%s%s\r\n", line, lacks_copy ? MQTT_UNCOPIED ":1\r\n" : "");
     const struct mqtt_request q = {.kind = "MS",
                                    .subject = mqtt_mark_subject(staged, &subject),
                                    .hdr = slice_str(hdr),
@@ -97,6 +100,23 @@ static bool on_id(struct sweep *s, struct mqtt_js_response *answer)
     const bool sent = send_step(s, q, next_message);
     free(subject.ptr);
     return sent;
+}
+
+static bool on_mapped_id(struct sweep *s, struct mqtt_js_response *answer)
+{
+    return !answer->has_error && write_mark(s, !answer->duplicate);
+}
+
+static bool on_id(struct sweep *s, struct mqtt_js_response *answer)
+{
+    char id[MQTT_RECORD_SUBJECT], mapped[sizeof "mapped-" + MQTT_RECORD_SUBJECT];
+    if (!answer->duplicate)
+        return next_message(s, answer);
+    if (s->account->host->alone)
+        return write_mark(s, false);
+    mqtt_release_id(s->account, &s->current.message, id);
+    snprintf(mapped, sizeof mapped, "mapped-%s", id);
+    return ask_leader(s, slice_str(mapped), on_mapped_id);
 }
 
 static bool on_marked_message(struct sweep *s, struct mqtt_js_response *answer)

@@ -936,6 +936,56 @@ static void a_late_release_makes_no_second_mapped_copy(void)
     end();
 }
 
+/* Both servers crash before the PUBCOMP, with or without the mapped copy. $MQTT_msgs forgets both IDs while
+ * the device is away. */
+static void a_marked_release_makes_only_a_missing_mapped_copy(void)
+{
+    enum { RELEASES_KEPT = 16384 };
+    char hub[sizeof config];
+    for (unsigned has_copy = 0; has_copy < 2; has_copy++) {
+        add_server("", JETSTREAM HUB "mappings { old: t }");
+        memcpy(hub, config, sizeof hub);
+        add_server("js_domain: hub", LINK);
+        run(3);
+        subscribe_and_leave(0, 's', SUBSCRIBE_T);
+        subscribe_and_leave(1, 'o', SLICE_LIT("\x82\x08\0\1\0\3old\1"));
+        struct sim_client *c = log_in(1, 'p', false);
+        publish(c, TO("old", 2), 'm', 1);
+        limit("max_bytes", 125);
+        sim_client_put(c, PUBREL);
+        run(3);
+        NEED(sim_client_received(c).len == 0);
+        sim_server_end(servers[1], SIM_END_KILL);
+        if (has_copy) {
+            limit("max_bytes", -1);
+            run(10);
+        }
+        sim_server_end(servers[0], SIM_END_KILL);
+        sim_server_again(servers[0], hub);
+        limit("max_bytes", -1);
+        NEED(api_says(MESSAGES, "{\"subjects_filter\":\"$MQTT.msgs.*\"}",
+                      has_copy ? "\"$MQTT.msgs.t\":1" : "{\"$MQTT.msgs.old\":1}"));
+        log_in(0, 'a', false);
+        run(130);
+        struct sim_client *others = sim_client_new(servers[0], true);
+        for (int i = 0; i <= RELEASES_KEPT; i++)
+            sim_client_send(others,
+                            "HPUB $MQTT.msgs.x 36 36\r\nNATS/1.0\r\nNats-Msg-Id:q2-%05d-a\r\n\r\n\r\n", i);
+        run(300);
+        sim_server_again(servers[1], config);
+        run(5);
+        limit("max_bytes", 125);
+        c = log_in(1, 'p', true);
+        sim_client_put(c, PUBREL);
+        run(2);
+        CU_ASSERT_EQUAL(sim_client_received(c).len > 0, has_copy);
+        limit("max_bytes", -1);
+        CU_ASSERT(exchange(c, SLICE_EMPTY, PUBCOMP));
+        CU_ASSERT(receives(log_in(0, 's', true), "m") && receives(log_in(1, 'o', true), "m"));
+        end();
+    }
+}
+
 /* The server crashes before it has recorded that the copy has arrived. */
 static void a_republished_copy_is_stored_once_after_a_long_outage(void)
 {
@@ -978,6 +1028,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_publisher_waits_for_the_mapped_copy_in_its_own_store),
     UNIT_TEST(a_mapped_copy_is_repeated_in_an_extended_jetstream),
     UNIT_TEST(a_late_release_makes_no_second_mapped_copy),
+    UNIT_TEST(a_marked_release_makes_only_a_missing_mapped_copy),
     UNIT_TEST(a_republished_copy_is_stored_once_after_a_long_outage),
     UNIT_TEST(a_relay_without_mqtt_does_not_hold_back_old_wills),
     UNIT_TEST(a_default_domain_leaves_other_accounts_their_forwarding_queues),
