@@ -197,11 +197,20 @@ static void resize_window(struct consumer *c, int64_t own, int64_t took, unsigne
     set_flow_window(c, window < FLOW_WINDOW_MAX ? window : FLOW_WINDOW_MAX);
 }
 
+/* Returns the part of a round trip that is known to be a wait in a queue. */
+static int64_t known_wait(const struct flow *f, int64_t took)
+{
+    return took - (f->fastest < LONGEST_PATH ? f->fastest : LONGEST_PATH);
+}
+
 static void end_probe(struct consumer *c, int64_t now)
 {
     struct flow_probe *p = &c->flow.probe;
     int64_t own = now - p->asked_at - p->first_took, half = c->flow.window / 2;
-    unsigned doublings = 1;
+    /* A long path allows two doublings, because chances to grow are rare. */
+    bool is_far =
+        p->first_took > REMOTE_QUEUEING && known_wait(&c->flow, p->first_took) < REMOTE_QUEUEING / 2;
+    unsigned doublings = is_far ? 2 : 1;
     p->open = false;
     if (p->between > 0 && p->between < half) /* Usually half of the window follows a request. */
         own = own / p->between * half;
@@ -225,8 +234,10 @@ static void adapt_window(struct consumer *c, int64_t took, int64_t now)
         set_flow_window(c, f->window >= FLOW_WINDOW_MAX / 2 ? FLOW_WINDOW_MAX : f->window * 2);
         return;
     }
-    int64_t queued = took - (f->fastest < LONGEST_PATH ? f->fastest : LONGEST_PATH);
-    f->queued = queued >= REMOTE_QUEUEING / 2;
+    int64_t queued = known_wait(f, took);
+    /* Even the fastest reply may have waited behind other traffic. Only a probe tells such a queue from a
+     * long path. */
+    f->queued = queued >= REMOTE_QUEUEING / 2 || took > REMOTE_QUEUEING;
     if (f->probe.open && f->probe.first_took == 0)
         f->probe.first_took = took;
     /* A mirror or source replies only to the last of the requests that wait for its disk, so this reply ends
@@ -234,8 +245,7 @@ static void adapt_window(struct consumer *c, int64_t took, int64_t now)
     else if (f->probe.open)
         end_probe(c, now);
     else if (!f->queued && window_is_full(c))
-        /* A long round trip allows two doublings, because chances to grow are rare. */
-        resize_window(c, queued, took, took > REMOTE_QUEUEING ? 2 : 1);
+        resize_window(c, queued, took, 1);
 }
 
 /* Draws the id of a request, and sends it. */
@@ -289,7 +299,10 @@ void count_flow(struct consumer *c, size_t size, int64_t now)
     int64_t between = f->bytes - f->asked;
     if (f->queued && !f->probe.open && window_is_full(c) &&
         (between >= f->window / 4 || (int64_t)size > f->window)) {
-        f->probe = (struct flow_probe){.asked_at = now, .between = between, .open = true};
+        /* The link works off its queue while a late probe has yet to leave, which would hide that much of
+         * this consumer's part. So the probe counts from the end of the first request's head start. */
+        int64_t from = now < f->asked_at + HEAD_START ? now : f->asked_at + HEAD_START;
+        f->probe = (struct flow_probe){.asked_at = from, .between = between, .open = true};
         send_flow_request(c, f->probe.id);
     }
 }

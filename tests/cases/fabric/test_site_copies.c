@@ -94,27 +94,52 @@ static void a_window_grows_on_a_long_path(void)
     close_world();
 }
 
+/* Returns the longest round trip of the requests that cross the link in the next 40 seconds. */
+static int64_t slowest_request(void)
+{
+    int64_t slowest = 0;
+    for (int64_t end = sched_now(sim_server_sched(servers[0])) + 40 * SECOND, at;
+         (at = sched_now(sim_server_sched(servers[0]))) < end; run(200 * MS)) {
+        unsigned inbox = sim_conn_request(&conns[AT_HUB], "$JS.site.API.INFO", "", SLICE_EMPTY);
+        free(sim_conn_take(&conns[AT_HUB], inbox, 20 * SECOND));
+        int64_t took = sched_now(sim_server_sched(servers[0])) - at;
+        slowest = took > slowest ? took : slowest;
+    }
+    return slowest;
+}
+
 /* The backlog needs more than a minute. */
 static void a_backlog_leaves_a_narrow_link_usable(void)
 {
     for (unsigned copies = 1; copies <= 8; copies *= 8) {
-        int64_t slowest = 0, copied = 0;
         open_link(60 * MS, 64000, "");
         publish(&conns[AT_SITE], "reading", "", 8000, READING);
         for (unsigned i = 0; i < copies; i++)
             create(AT_HUB, text_of("C%c", 'a' + i), "'mirror':" FROM_SITE("R"));
-        for (int64_t end = sched_now(sim_server_sched(servers[0])) + 40 * SECOND, at;
-             (at = sched_now(sim_server_sched(servers[0]))) < end; run(200 * MS)) {
-            unsigned inbox = sim_conn_request(&conns[AT_HUB], "$JS.site.API.INFO", "", SLICE_EMPTY);
-            free(sim_conn_take(&conns[AT_HUB], inbox, 20 * SECOND));
-            int64_t took = sched_now(sim_server_sched(servers[0])) - at;
-            slowest = took > slowest ? took : slowest;
-        }
+        int64_t slowest = slowest_request(), copied = 0;
         for (unsigned i = 0; i < copies; i++)
             copied += messages_in(AT_HUB, text_of("C%c", 'a' + i));
         printf("%u copies took %lld messages, and a request %lld ms\n", copies, (long long)copied,
                (long long)(slowest / MS));
         CU_ASSERT(slowest < (copies == 1 ? 1500 : 5000) * MS && copied > 3600);
+        close_world();
+    }
+}
+
+/* Every round trip of the later copies includes the queue of the first, so their path looks long. */
+static void a_later_copy_does_not_take_a_queue_for_a_long_path(void)
+{
+    for (int64_t rate = 8000; rate <= 32000; rate *= 2) {
+        open_link(60 * MS, rate, "");
+        publish(&conns[AT_SITE], "reading", "", 4000, READING);
+        for (unsigned i = 0; i < 3; i++) {
+            create(AT_HUB, text_of("C%c", 'a' + i), "'mirror':" FROM_SITE("R"));
+            run(i == 0 ? 10 * SECOND : 0);
+        }
+        int64_t slowest = slowest_request();
+        printf("a request took %lld ms beside 3 copies at %lld bytes a second\n", (long long)(slowest / MS),
+               (long long)rate);
+        CU_ASSERT(slowest < 5 * SECOND);
         close_world();
     }
 }
@@ -259,6 +284,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_small_window_opens_quickly_beside_an_upload),
     UNIT_TEST(a_window_grows_on_a_long_path),
     UNIT_TEST(a_backlog_leaves_a_narrow_link_usable),
+    UNIT_TEST(a_later_copy_does_not_take_a_queue_for_a_long_path),
     UNIT_TEST(a_copy_goes_on_without_flow_control_replies),
     UNIT_TEST(a_mirror_stands_in_for_its_origin),
     UNIT_TEST(a_partial_or_strict_mirror_does_not_stand_in),
