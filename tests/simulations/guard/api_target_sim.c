@@ -25,6 +25,7 @@ struct world {
     unsigned origin, victim; /* the servers of the stream O and of the subscriber */
     unsigned number;         /* of the attempt, which names its stream */
     char stream[16];
+    const char *failure; /* why a way could not be tried, or NULL */
 };
 
 static const char *domain_of(unsigned server)
@@ -171,9 +172,14 @@ static void by_confirmed_ack(struct world *w, const char *target)
     add_stream(w, "");
     add_consumer(w, "");
     publish(w, own(w, "x"), "", "");
-    struct sim_msg *job = sim_conn_take(
-        c, sim_conn_send_api(c, token_format("CONSUMER.MSG.NEXT.%s.c", w->stream), ""), GUEST_SECOND);
-    if (job != NULL)
+    /* A delivery keeps its stored subject, so only a subscription of its own identifies it. */
+    const char *inbox = token_format("next.%s", w->stream);
+    const unsigned next = sim_conn_subscribe(c, inbox);
+    publish(w, token_format("$JS.API.CONSUMER.MSG.NEXT.%s.c", w->stream), inbox, "");
+    struct sim_msg *job = sim_conn_take(c, next, GUEST_SECOND);
+    if (job == NULL || job->status != 0)
+        w->failure = "the job was not delivered, so no ack was tried";
+    else
         publish(w, job->reply, target, "");
     free(job);
 }
@@ -294,6 +300,8 @@ static const char *attempt(struct world *w)
     const unsigned requests = count_messages(w, &oracle);
     guest_close(&oracle);
     (void)call(w, token_format("STREAM.DELETE.%s", w->stream), "");
+    if (w->failure != NULL)
+        return w->failure;
     if (is_api == (arrived > 0))
         return token_format("way %zu has brought %u messages to %s", way, arrived, target);
     return requests > 0 ? NULL : token_format("a request on %s did not arrive", target);
