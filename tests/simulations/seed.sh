@@ -7,7 +7,8 @@
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit
 names=(raft group cluster liveness keys pipeline apply resize operator repair fabric history mqtt share tier store-crash
-    guard guarded-work behalf withheld snapshot planned mqtt-fleet mqtt-slow mqtt-copies copy outage frozen written jobs)
+    guard guarded-work behalf withheld snapshot planned mqtt-fleet mqtt-slow mqtt-copies copy outage frozen written jobs
+    api-target sender mqtt-hubs failed-disk)
 
 run_seed() {
     case $1 in
