@@ -11,8 +11,8 @@ cd "$(dirname "$0")/.."
 passed=0 failed=0
 
 # These observe the server as a process: its name, its descriptors, its memory. Under qemu they would observe the emulator.
-# test_profile looks up its own function names, and the static test programs are stripped.
-not_emulated='^test_(program|profile)$'
+# test_profile looks up its own function names, and the static test programs are stripped. test_hung_lookup needs dynamic linking.
+not_emulated='^test_(program|profile|hung_lookup)$'
 mapfile -t unit_tests < <(find tests/{unit,cases/server,simulations/store} -name 'test_*.c' ! -name '*_bugs.c' -printf '%f\n' |
     sed 's/\.c$//' | sort | grep -Ev "$not_emulated" | grep -E "${UNIT_TESTS:-.}")
 

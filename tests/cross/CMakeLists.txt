@@ -3,6 +3,7 @@ midge_test_libraries(cunit)
 target_link_options(midge-unit-main INTERFACE -s)
 midge_test_directories(directories)
 list(FILTER directories INCLUDE REGEX "^(unit/.*|cases/server|simulations/store)$")
+list(REMOVE_ITEM directories unit/resolver) # A static program cannot replace getaddrinfo.
 foreach(directory ${directories})
     midge_directory_library(${directory})
     midge_directory_programs(${directory} ${CMAKE_BINARY_DIR}/cross/tests)
