@@ -57,6 +57,18 @@ static void a_stream_does_not_move_to_a_server_without_room(void)
     rig_close(&rig);
 }
 
+/* A size is forgotten a minute after its last report, and not after its first. */
+static void the_meta_leader_always_knows_the_size(void)
+{
+    open_with_large_stream();
+    CU_ASSERT_FATAL(rig_lead_meta(&rig, 1));
+    for (unsigned i = 0; i < 150; i++) {
+        CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.STREAM.UPDATE.S", UPDATE(ON("small")), NO_ROOM));
+        rig_run(&rig, RIG_SECOND);
+    }
+    rig_close(&rig);
+}
+
 /* The limit of the third server is within a fifth of the others', which alone would count as equal. */
 static void a_restore_goes_to_the_server_with_room(void)
 {
@@ -85,6 +97,7 @@ static void a_restore_goes_to_the_server_with_room(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(a_stream_does_not_move_to_a_server_without_room),
+    UNIT_TEST(the_meta_leader_always_knows_the_size),
     UNIT_TEST(a_restore_goes_to_the_server_with_room),
 };
 UNIT_MAIN("room for placement", tests)

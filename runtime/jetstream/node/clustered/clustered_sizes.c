@@ -38,7 +38,7 @@ void js_sizes_note(struct js_clustered *c, uint64_t stream, uint64_t bytes)
         names_put(&c->sizes, key_of(&s->stream), s);
     }
     if (s != NULL)
-        s->bytes = bytes;
+        *s = (struct stream_size){.stream = stream, .bytes = bytes};
 }
 
 bool js_sizes_receive(struct js_clustered *c, slice what, slice body)
