@@ -172,8 +172,18 @@ static void test_a_cluster_serves_api_requests_in_turn(void)
         servers[i] =
             i == 0 ? sim_server_with_disk_in(1, 1, text, &nature) : sim_server_beside(servers[0], 1, text);
     }
-    struct sim_client *noisy = tenant(servers[0], "n"), *quiet = tenant(servers[0], "q");
-    CU_ASSERT_FATAL(sim_client_ask(quiet, "$JS.API.INFO", "", "\"streams\"", 60, SECOND) >= 0);
+    /* The clients use the meta leader, because a route has one queue for all accounts. */
+    char *log = NULL;
+    size_t log_size = 0;
+    FILE *log_file = open_memstream(&log, &log_size);
+    sim_server_log(servers[0], log_file);
+    CU_ASSERT_FATAL(sim_client_ask(tenant(servers[0], "q"), "$JS.API.INFO", "", "\"streams\"", 60, SECOND) >=
+                    0);
+    sim_server_log(servers[0], NULL);
+    fclose(log_file);
+    struct sim_server *leader = servers[strstr(log, " 1 Self is new JetStream cluster metadata") == NULL];
+    free(log);
+    struct sim_client *noisy = tenant(leader, "n"), *quiet = tenant(leader, "q");
     for (int i = 0; i < FLOOD; i++) /* no reply subject, so that no reply is in the way of the other one */
         sim_client_send(noisy, "PUB $JS.API.INFO 0\r\n\r\n");
     sim_client_sync(noisy);
