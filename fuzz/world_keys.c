@@ -125,8 +125,10 @@ const char *keys_certificate_file(void)
     X509 *cert = X509_new();
     X509_EXTENSION *names = X509V3_EXT_conf_nid(NULL, NULL, NID_subject_alt_name, "IP:10.0.0.1,IP:10.0.0.2");
     X509_set_version(cert, X509_VERSION_3);
-    X509_NAME_add_entry_by_txt(X509_get_subject_name(cert), "CN", MBSTRING_ASC, (const uint8_t *)"s", -1, -1,
-                               0);
+    X509_NAME *subject = X509_NAME_new();
+    X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_ASC, (const uint8_t *)"s", -1, -1, 0);
+    X509_set_subject_name(cert, subject);
+    X509_NAME_free(subject);
     X509_set_issuer_name(cert, X509_get_subject_name(cert));
     ASN1_TIME_set_string(X509_getm_notBefore(cert), "000101000000Z");
     ASN1_TIME_set_string(X509_getm_notAfter(cert), "21000101000000Z");

@@ -683,8 +683,13 @@ static bool conn_tls_name(struct play *p, struct io_conn *conn)
 {
     char name[256] = "none";
     X509 *cert = conn->ssl == NULL ? NULL : SSL_get0_peer_certificate(conn->ssl);
-    if (cert != NULL)
-        X509_NAME_get_text_by_NID(X509_get_subject_name(cert), NID_commonName, name, sizeof name);
+    const X509_NAME *subject = cert == NULL ? NULL : X509_get_subject_name(cert);
+    const int at = subject == NULL ? -1 : X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+    if (at >= 0) {
+        const ASN1_STRING *text = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at));
+        snprintf(name, sizeof name, "%.*s", ASN1_STRING_length(text),
+                 (const char *)ASN1_STRING_get0_data(text));
+    }
     return play_is(p, 2, name) || play_fail(p, "the certificate's common name is %s", name);
 }
 

@@ -7,8 +7,10 @@
 static bool matches(const char *alternative_names, const char *host)
 {
     X509 *certificate = X509_new();
-    X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_ASC,
-                               (const unsigned char *)"common.name", -1, -1, 0);
+    X509_NAME *subject = X509_NAME_new();
+    X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_ASC, (const unsigned char *)"common.name", -1, -1, 0);
+    X509_set_subject_name(certificate, subject);
+    X509_NAME_free(subject);
     if (alternative_names != NULL) {
         X509_EXTENSION *extension = X509V3_EXT_conf_nid(NULL, NULL, NID_subject_alt_name, alternative_names);
         CU_ASSERT_EQUAL(X509_add_ext(certificate, extension, -1), 1);

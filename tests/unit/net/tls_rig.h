@@ -17,8 +17,10 @@ static inline X509 *new_certificate(const char *name, EVP_PKEY *key, X509 *issue
 {
     X509 *cert = X509_new();
     X509_set_version(cert, X509_VERSION_3);
-    X509_NAME_add_entry_by_txt(X509_get_subject_name(cert), "CN", MBSTRING_ASC, (const unsigned char *)name,
-                               -1, -1, 0);
+    X509_NAME *subject = X509_NAME_new();
+    X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_ASC, (const unsigned char *)name, -1, -1, 0);
+    X509_set_subject_name(cert, subject);
+    X509_NAME_free(subject);
     X509_set_issuer_name(cert, X509_get_subject_name(issuer != NULL ? issuer : cert));
     ASN1_TIME_set(X509_getm_notBefore(cert), START);
     ASN1_TIME_set(X509_getm_notAfter(cert), end);
