@@ -1,7 +1,5 @@
 #include "delivery/get_reply.h"
 
-#include "base/must.h"
-
 #include <midge/headers.h>
 #include <midge/json.h>
 #include <stdlib.h>
@@ -26,8 +24,9 @@ static bool is_denied_json(const struct permissions *p, slice text, slice queue,
     codec_json_init(&json, text);
     if (codec_json_next(&json, &token) != CODEC_JSON_STRING)
         return true;
-    uint8_t *stored = must_malloc(3 * token.text.len);
-    const bool denied = is_denied(p, slice_make(stored, codec_json_decode(&token, stored)), queue, shown);
+    uint8_t *stored = malloc(3 * token.text.len);
+    const bool denied =
+        stored == NULL || is_denied(p, slice_make(stored, codec_json_decode(&token, stored)), queue, shown);
     free(stored);
     return denied;
 }

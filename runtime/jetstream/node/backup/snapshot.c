@@ -452,6 +452,15 @@ static int64_t write_history(void *ctx, struct byte_buf *sources)
     return stream_last_time(h->engine);
 }
 
+/* Starts the transfer if the request's reply has failed, because js_snapshot_start_sending is not called
+ * then. The next request would otherwise start this transfer in place of its own. */
+static void start_late(void *ctx)
+{
+    struct js_snapshot *s = ctx;
+    s->heard = s->stream->shard->loop->now;
+    look(s);
+}
+
 static void refuse_failed_consumer(void *why, slice name)
 {
     js_fail_text(why, JS_ERR_STREAM_SNAPSHOT,
@@ -523,5 +532,6 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     }
     backup_set_history(s->backup, write_history, h);
+    net_arm(h->shard->loop, &s->look, h->shard->loop->now + INTEREST_WAIT_NS, start_late, s);
     return true;
 }
