@@ -558,6 +558,15 @@ def test_an_export_applies_to_the_same(p):
         target.kill()
 
 
+def test_a_sealed_stream_with_schedules_or_a_counter_is_created(p):
+    p.serve("jetstream { store_dir: data }")
+    text = """streams { A { allow_msg_schedules: true, sealed: true, discard: new }
+                        B { allow_msg_counter: true, sealed: true, discard: new } }"""
+    apply(p, text)
+    assert apply(p, text).startswith("0 created, 0 updated")
+    assert p.run("export").count("sealed: true") == 2
+
+
 def test_an_export_applies_after_updates(p):
     for seed in range(40 if "--all" in sys.argv else 3):
         source, port = p.serve(f"jetstream {{ store_dir: from{seed} }}")

@@ -121,7 +121,12 @@ static void send_config(const struct item *item)
     }
     if (creates)
         api_check(put_stream(item, "CREATE", stream_creatable(stream_unsealed(item->wanted))), what);
-    if (!creates || json_get_bool(item->wanted, "sealed"))
+    /* The Go server checks the configuration as if it were not sealed, and sets the discard policy itself. */
+    if (json_get_bool(item->wanted, "sealed") && !json_get_bool(item->info, "config.sealed"))
+        api_check(
+            put_stream(item, "UPDATE", json_set(stream_unsealed(item->wanted), "sealed", SLICE_LIT("true"))),
+            what);
+    else if (!creates)
         api_check(put_stream(item, "UPDATE", item->wanted), what);
     if (copies_adopts(json_get(item->info, "config"), item->wanted))
         (void)adopt_entries(item->stream);
