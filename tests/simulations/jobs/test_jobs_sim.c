@@ -40,6 +40,9 @@ static const char *play_interval(uint64_t n, FILE *log)
 static void test_seeds(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(12, jobs_sim), 0);
+    /* Few seeds end with held jobs. */
+    for (uint64_t seed = 13; seed <= BUG_SEEDS && jobs_totals.without_letter == 0; seed++)
+        CU_ASSERT_PTR_NULL(jobs_sim(seed, NULL));
     CU_ASSERT(jobs_totals.terminated > 0 && jobs_totals.redriven > 0 && jobs_totals.without_letter > 0);
 }
 
