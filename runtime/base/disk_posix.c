@@ -320,8 +320,8 @@ static int posix_stat(struct disk *d, const char *path, struct disk_stat *out)
     int rc = 0;
     if (is_extended && (x.mask & NEEDED_MASK) == NEEDED_MASK)
         st = (struct stat){.st_size = (off_t)x.size,
-                           .st_mtim = {x.mtime.seconds, x.mtime.nanoseconds},
-                           .st_ctim = {x.ctime.seconds, x.ctime.nanoseconds},
+                           .st_mtim = {x.mtime.seconds, (long)x.mtime.nanoseconds},
+                           .st_ctim = {x.ctime.seconds, (long)x.ctime.nanoseconds},
                            .st_mode = x.mode,
                            .st_ino = x.inode,
                            .st_dev = makedev(x.major, x.minor)};

@@ -37,9 +37,9 @@ static double number_at(const void *row, const struct metric *metric)
     return n;
 }
 
-static size_t at_most(size_t n, size_t limit)
+static size_t at_most(uint64_t n, size_t limit)
 {
-    return n < limit ? n : limit;
+    return n < limit ? (size_t)n : limit;
 }
 
 /* ---- labels ---- */
