@@ -201,7 +201,8 @@ static bool is_state_without_domain(const struct message *m)
         return !codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-Domain"), &domain) ||
                slice_eq(domain, slice_make(none, sizeof none));
     if (codec_subject_matches(SLICE_LIT("$MQTT.JSA.*.SP.>"), m->subject) ||
-        codec_subject_matches(SLICE_LIT("$MQTT.JSA.*.MS.>"), m->subject))
+        codec_subject_matches(SLICE_LIT("$MQTT.JSA.*.MS.>"), m->subject) ||
+        codec_subject_matches(SLICE_LIT("$MQTT.JSA.*.MM.>"), m->subject))
         return slice_starts(m->data, SLICE_LIT("{\"stream\"")) &&
                memmem(m->data.ptr, m->data.len, "\"domain\"", sizeof "\"domain\"" - 1) == NULL;
     return codec_subject_matches(SLICE_LIT("$MQTT.sess.*"), m->subject) ||

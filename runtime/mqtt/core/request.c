@@ -319,20 +319,21 @@ static slice domain_of(slice ack)
 
 /* Returns true for a reply from the stream of another domain, which must be ignored. The subjects of stored
  * messages name no domain, so the streams beyond a leaf link reply too. An error reply names no domain, so it
- * is classified by whether it came over a leaf link. */
+ * is classified by whether it came over a leaf link. The refusal that "MM" awaits begins like a PubAck.
+ * That of a Go server or an earlier release does not, and always counts, because no other may come. */
 static bool is_from_other_store(const struct mqtt_pending_request *call, const struct came *k)
 {
     struct mqtt_account *a = call->account;
     slice ack = slice_make(k->data, k->len);
     if (a->host->alone)
         return false;
-    if (!is_kind(call, "SP") &&
-        !is_kind(call, "MS")) /* The writes of held_ack.h go to this server's domain. */
+    if (!is_kind(call, "SP") && !is_kind(call, "MS") &&
+        !is_kind(call, "MM")) /* The writes of held_ack.h go to this server's domain. */
         return k->over_leaf && (is_kind(call, "MH") || is_kind(call, "MC")) &&
                (!slice_starts(ack, SLICE_LIT("{\"stream\"")) ||
                 !slice_eq(domain_of(ack), client_settings(a->host->clients)->info.domain));
     if (!slice_starts(ack, SLICE_LIT("{\"stream\"")))
-        return k->over_leaf && !a->store_is_remote;
+        return k->over_leaf && !a->store_is_remote && !is_kind(call, "MM");
     if (is_kind(call, "SP") && k->over_leaf == a->store_is_remote)
         a->store_domain = domain_hash(domain_of(ack));
     if (!k->over_leaf && !a->store_is_remote)

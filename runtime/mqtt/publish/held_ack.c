@@ -29,7 +29,7 @@ static void pass_on(struct held_ack *h)
 
 static bool waits_for_copy(const struct mqtt_reply *r)
 {
-    enum { WRONG_STREAM = 10060 }; /* the refusal of MQTT_ONLY_COPY_LINE */
+    enum { WRONG_STREAM = 10060 }; /* how a Go server or 0.6.0 refuses MQTT_ONLY_COPY_LINE */
     struct mqtt_js_response answer;
     if (slice_starts(r->data, SLICE_LIT("{\"stream\"")))
         return true;

@@ -936,32 +936,74 @@ static void a_late_release_makes_no_second_mapped_copy(void)
     end();
 }
 
+enum layout { ONE_LINK, FURTHER_STORE, NO_DOMAINS, TWO_LINKS, EXTENDED, LAYOUTS };
+
+/* Starts a hub that maps "old" to "t", and as the last server a leaf node that keeps its sessions there.
+ * Except with ONE_LINK, it also reaches a site with its own store. `hub` gets the hub's configuration. */
+static void start_layout(enum layout layout, char hub[sizeof config])
+{
+#define NO_DOMAIN "default_js_domain { \"$G\": \"\" }\n"
+#define ACCOUNTS(more)                                                                       \
+    "system_account: S\nno_auth_user: a\naccounts { S { users: [{user: s, password: p}] }\n" \
+    "A { jetstream: on, users: [{user: a, password: p}]\n" more " } }\n"
+#define CLUSTER "cluster { name: %s, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }\n"
+#define REMOTES \
+    "leafnodes { listen: \"10.0.0.%u:7422\", remotes: [{url: \"nats://a:p@10.0.0.%u:7422\"%s}] }\n"
+    static const char both[] = ", account: A}, {url: \"nats://s:p@10.0.0.1:7422\", account: S";
+    if (layout == EXTENDED)
+        add_server("", JETSTREAM HUB ACCOUNTS("mappings { old: t }") CLUSTER, "hub", 1u, 2u);
+    else
+        add_server("", "%s" HUB "mappings { old: t }",
+                   layout == NO_DOMAINS ? STORE("max_file: 1G") NO_DOMAIN : JETSTREAM);
+    memcpy(hub, config, sizeof config);
+    while (layout == EXTENDED && count < 3)
+        add_server("", JETSTREAM ACCOUNTS("mappings { old: t }") CLUSTER, "hub", count + 1, 1u);
+    const unsigned site = count;
+    if (layout != ONE_LINK)
+        add_server("", "%s leafnodes { remotes: [{url: \"nats://a:p@10.0.0.%u:7422\"}] }",
+                   layout == NO_DOMAINS ? STORE("max_file: 1G") : STORE("max_file: 1G, domain: one"),
+                   site + (layout == EXTENDED ? 3 : 2));
+    if (layout == TWO_LINKS)
+        add_server("js_domain: hub", REMOTES, count + 1, 1u, "");
+    while (layout == EXTENDED && count < 6)
+        add_server("", JETSTREAM ACCOUNTS("") CLUSTER REMOTES, "leaf", count + 1, 10 - count, count + 1, 1u,
+                   both);
+    if (layout == NO_DOMAINS)
+        add_server("", NO_DOMAIN REMOTES, count + 1, 1u, "");
+    else if (layout != EXTENDED)
+        add_server("js_domain: hub", REMOTES, count + 1, layout == TWO_LINKS ? count : 1u, "");
+    run(20);
+    if (layout != ONE_LINK)
+        subscribe_and_leave(site, 'f', SLICE_LIT("\x82\x08\0\1\0\3old\1"));
+}
+
 /* Both servers crash before the PUBCOMP, with or without the mapped copy. $MQTT_msgs forgets both IDs while
  * the device is away. */
 static void a_marked_release_makes_only_a_missing_mapped_copy(void)
 {
     enum { RELEASES_KEPT = 16384 };
     char hub[sizeof config];
-    for (unsigned has_copy = 0; has_copy < 2; has_copy++) {
-        add_server("", JETSTREAM HUB "mappings { old: t }");
-        memcpy(hub, config, sizeof hub);
-        add_server("js_domain: hub", LINK);
-        run(3);
+    for (unsigned kind = 0; kind < 2 * LAYOUTS; kind++) {
+        const bool has_copy = kind % 2;
+        start_layout(kind / 2, hub);
+        const unsigned leaf = count - 1;
         subscribe_and_leave(0, 's', SUBSCRIBE_T);
-        subscribe_and_leave(1, 'o', SLICE_LIT("\x82\x08\0\1\0\3old\1"));
-        struct sim_client *c = log_in(1, 'p', false);
+        subscribe_and_leave(leaf, 'o', SLICE_LIT("\x82\x08\0\1\0\3old\1"));
+        struct sim_client *c = log_in(leaf, 'p', false);
         publish(c, TO("old", 2), 'm', 1);
         limit("max_bytes", 125);
         sim_client_put(c, PUBREL);
         run(3);
         NEED(sim_client_received(c).len == 0);
-        sim_server_end(servers[1], SIM_END_KILL);
+        sim_server_end(servers[leaf], SIM_END_KILL);
         if (has_copy) {
             limit("max_bytes", -1);
             run(10);
         }
         sim_server_end(servers[0], SIM_END_KILL);
         sim_server_again(servers[0], hub);
+        if (kind / 2 == EXTENDED)
+            run(20);
         limit("max_bytes", -1);
         NEED(api_says(MESSAGES, "{\"subjects_filter\":\"$MQTT.msgs.*\"}",
                       has_copy ? "\"$MQTT.msgs.t\":1" : "{\"$MQTT.msgs.old\":1}"));
@@ -972,16 +1014,16 @@ static void a_marked_release_makes_only_a_missing_mapped_copy(void)
             sim_client_send(others,
                             "HPUB $MQTT.msgs.x 36 36\r\nNATS/1.0\r\nNats-Msg-Id:q2-%05d-a\r\n\r\n\r\n", i);
         run(300);
-        sim_server_again(servers[1], config);
+        sim_server_again(servers[leaf], config);
         run(5);
         limit("max_bytes", 125);
-        c = log_in(1, 'p', true);
+        c = log_in(leaf, 'p', true);
         sim_client_put(c, PUBREL);
         run(2);
         CU_ASSERT_EQUAL(sim_client_received(c).len > 0, has_copy);
         limit("max_bytes", -1);
         CU_ASSERT(exchange(c, SLICE_EMPTY, PUBCOMP));
-        CU_ASSERT(receives(log_in(0, 's', true), "m") && receives(log_in(1, 'o', true), "m"));
+        CU_ASSERT(receives(log_in(0, 's', true), "m") && receives(log_in(leaf, 'o', true), "m"));
         end();
     }
 }
