@@ -47,6 +47,11 @@ static inline struct stream_message mqtt_without_response_topic(struct stream_me
 
 /* Counts an error reply to an MQTT publisher whose message this stream has captured (service.h). */
 void mqtt_count_refusal(struct stream *, slice reply, enum js_error);
+/* An MQTT server waits for its own store to refuse a write that only asks for a mapped copy
+ * (mqtt/publish/held_ack.h). That refusal begins like a PubAck, so that it names the domain. Returns false,
+ * with `out` empty, for any other refusal and if the domain does not fit. */
+bool mqtt_write_awaited_refusal(const struct stream *, slice reply, const struct js_failure *,
+                                struct codec_out *out);
 
 /* An MQTT publisher's acknowledgement also covers the message that a stream republishes.
  *

@@ -5,6 +5,24 @@
 
 #define SINCE "Nmqtt-Since"
 
+bool mqtt_write_awaited_refusal(const struct stream *s, slice reply, const struct js_failure *f,
+                                struct codec_out *out)
+{
+    if (f->error != JS_ERR_STREAM_NOT_MATCH || reply.len == 0 ||
+        s->view.traits.kind != STREAM_KIND_MQTT_MESSAGES ||
+        !slice_starts(reply_prefix_strip(reply), SLICE_LIT("$MQTT.JSA.")))
+        return false;
+    struct codec_out named = *out;
+    codec_out_put(&named, codec_out_slice(&s->ack_head));
+    codec_out_put(&named, SLICE_LIT("0,\"error\":"));
+    struct codec_json_writer w = codec_json_writer_on(&named);
+    js_failure_write(&w, f);
+    codec_out_byte(&named, '}');
+    if (codec_out_ok(&named))
+        *out = named;
+    return codec_out_ok(&named);
+}
+
 void mqtt_count_refusal(struct stream *s, slice reply, enum js_error error)
 {
     if (slice_starts(reply, SLICE_LIT("$MQTT.JSA.")) && !stream_kind_is_mqtt(s->view.traits.kind) &&

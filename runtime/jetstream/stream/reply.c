@@ -1,5 +1,4 @@
 /* Sends replies in order, each after the changes that it reports are durable. */
-#include "account/reply_prefix.h"
 #include "jetstream/stream/holder.h"
 #include "jetstream/stream/mqtt.h"
 #include "jetstream/stream/stream_private.h"
@@ -123,27 +122,6 @@ struct stream_service stream_service(const struct stream *s)
                                    .mqtt_refusals = s->mqtt_refusals};
 }
 
-/* An MQTT server waits for its own store to refuse a write that only asks for a mapped copy
- * (mqtt/publish/held_ack.h). That refusal begins like a PubAck, so that it names the domain. Returns false,
- * with `out` empty, for any other refusal and if the domain does not fit. */
-static bool write_awaited_refusal(const struct stream *s, slice reply, const struct js_failure *f,
-                                  struct codec_out *out)
-{
-    if (f->error != JS_ERR_STREAM_NOT_MATCH || reply.len == 0 ||
-        s->view.traits.kind != STREAM_KIND_MQTT_MESSAGES ||
-        !slice_starts(reply_prefix_strip(reply), SLICE_LIT("$MQTT.JSA.")))
-        return false;
-    struct codec_out named = *out;
-    codec_out_put(&named, codec_out_slice(&s->ack_head));
-    codec_out_put(&named, SLICE_LIT("0,\"error\":"));
-    struct codec_json_writer w = codec_json_writer_on(&named);
-    js_failure_write(&w, f);
-    codec_out_byte(&named, '}');
-    if (codec_out_ok(&named))
-        *out = named;
-    return codec_out_ok(&named);
-}
-
 void reply_error(struct stream *s, slice reply, const struct js_failure *f, uint64_t mark)
 {
     uint8_t text[STREAM_FAILURE_MAX];
@@ -152,7 +130,7 @@ void reply_error(struct stream *s, slice reply, const struct js_failure *f, uint
     if (f->error == JS_ERR_ACCOUNT_RESOURCES_EXCEEDED ||
         (f->error == JS_ERR_STREAM_STORE_FAILED && strcmp(f->text, store_rc_text(STORE_MAX_BYTES)) == 0))
         s->size_refusals++;
-    if (!write_awaited_refusal(s, reply, f, &out))
+    if (!mqtt_write_awaited_refusal(s, reply, f, &out))
         reply_write_failure(s->config.name, f, &out);
     if (!is_conflict(f) || !is_replicated(s) || s->options.sink.conflict == NULL)
         reply_to_publisher(s, reply, codec_out_slice(&out), mark);
