@@ -104,7 +104,7 @@ expectWarnings({
     '*': [PLAINTEXT],
     theFlagAdmitsWhomTheClientPortAdmits: [LOGIN_REFUSED],
     jobsAndTheirCommands: [PLAIN_ERASE, /websocket handshake error: origin not allowed: not same origin/,
-        /websocket handshake error: the console's port accepts only a loopback 'Host'/, /^Problem (key_stopped|consumer_unread):/],
+        /websocket handshake error: the console's port accepts only a loopback 'Host'/, /^Problem (key_stopped|consumer_unread|stream_full):/],
 });
 
 await runAll({
