@@ -604,7 +604,7 @@ bool sublist_match_pattern_only(struct sublist *sl, slice subject, struct sublis
                                 struct sublist_result *res)
 {
     sc->word_count = 0;
-    if (has_literal(sl, subject) || walk_patterns(sl, subject, sc) <= 0)
+    if (has_literal(sl, subject) || !walk_patterns(sl, subject, sc))
         return false;
     res->made_id = 0;
     res->plain_count = 0;

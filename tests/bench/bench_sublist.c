@@ -99,9 +99,9 @@ static double match_ns(struct bench *b, unsigned subjects, double *fanout)
             sublist_match(b->sl, s[i % subjects], b->sc, &b->res);
             found += b->res.plain_count + b->res.group_count;
         }
-        t = (now_s() - t) * 1e9 / MATCHES;
+        t = (now_s() - t) * 1e9 / (double)MATCHES;
         best = t < best ? t : best;
-        *fanout = (double)found / MATCHES;
+        *fanout = (double)found / (double)MATCHES;
     }
     epoch_leave(&b->r);
     return best;
