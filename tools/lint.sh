@@ -30,9 +30,11 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/midge
 mkdir -p build/lint "$cache/cppcheck"
 if [ "${1:-}" = cppcheck ]; then
     # placeholder_make only writes to its argument. With several jobs, the check across files ignores inline suppressions.
+    # run_groups tests a job for NULL before it calls needs_pin, which cppcheck misses.
     # Its findings do not change the exit status either, so any output is a failure.
     cppcheck -q --std=c11 --enable=warning,performance,portability --inline-suppr --error-exitcode=1 \
         --suppress=missingIncludeSystem --cppcheck-build-dir="$cache/cppcheck" -j "$(nproc)" \
+        --suppress={nullPointerRedundantCheck,ctunullpointer}:runtime/store/storage.c:345 \
         --suppress=ctuuninitvar:runtime/delivery/withheld.c -I . -I runtime/include -I runtime runtime server 2>&1 |
         tee build/lint/cppcheck.txt && [ ! -s build/lint/cppcheck.txt ]
     exit

@@ -102,7 +102,7 @@ int net_listener_open(struct net_listener *s, const struct env_addr *addr, struc
 
 int net_listener_open_host(struct net_listener *s, struct env *env, const char *host, uint16_t port)
 {
-    struct env_addr addr, bound;
+    struct env_addr addr, bound = {0};
     int err = net_addr_to_listen(env, host, port, &addr);
     if (err == 0)
         err = net_listener_open(s, &addr, &bound);

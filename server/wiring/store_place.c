@@ -126,7 +126,7 @@ const char *store_place_choose(const struct opt_jetstream *js, struct disk *d, s
                                char room[DISK_PATH_MAX], char *err, size_t size)
 {
     const char *dir = (const char *)js->store_dir.ptr;
-    struct places p;
+    struct places p = {0};
     if (js->store_dir.len > 0)
         return check_mount(d, log, dir, err, size) ? dir : NULL;
     find_places(js, &p);

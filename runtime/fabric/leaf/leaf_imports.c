@@ -93,8 +93,8 @@ void leaf_mark_imports(struct delivery *d, const struct leaf *f, slice subject, 
                        struct leaf_import_marks *room)
 {
     const struct passed_imports *passed = d->passed;
-    struct marking m = {f, room, 0};
     room->groups = NULL;
+    struct marking m = {f, room, 0};
     if (passed == NULL || f->link.header_allowance == 0)
         return;
     if (passed->exporter != NULL)

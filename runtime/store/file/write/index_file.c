@@ -325,8 +325,6 @@ static enum index_fault read_block(struct file_store *fs, struct index_reader *r
     if (sane)
         b = block_new(fs, (uint32_t)k.index);
     if (b == NULL) {
-        if (b != NULL)
-            block_free(b);
         seqset_free(&k.deleted);
         return sane ? INDEX_NO_MEMORY : INDEX_SHORT;
     }
