@@ -29,8 +29,8 @@ check() {
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/midge
 mkdir -p build/lint "$cache/cppcheck"
 if [ "${1:-}" = cppcheck ]; then
-    # placeholder_make only writes to its argument. With several jobs, the check across files ignores inline suppressions.
     # run_groups tests a job for NULL before it calls needs_pin, which cppcheck misses.
+    # placeholder_make only writes to its argument. With several jobs, the check across files ignores inline suppressions.
     # Its findings do not change the exit status either, so any output is a failure.
     cppcheck -q --std=c11 --enable=warning,performance,portability --inline-suppr --error-exitcode=1 \
         --suppress=missingIncludeSystem --cppcheck-build-dir="$cache/cppcheck" -j "$(nproc)" \

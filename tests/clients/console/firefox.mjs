@@ -27,7 +27,7 @@ async function mainViews(user, site) {
     assert.equal(await site.ask('midge object get files a --output -'), 'whole');
 }
 
-expectWarnings({ '*': [PLAINTEXT, PLAIN_ERASE, /^Problem (key_stopped|consumer_unread):/] });
+expectWarnings({ '*': [PLAINTEXT, PLAIN_ERASE, /^Problem (key_stopped|consumer_unread|stream_full):/] });
 
 await runAll({
     async firefox() {

@@ -382,12 +382,15 @@ async function sizes(user) {
 
 const only = new RegExp(process.env.ONLY ?? '');
 
+// The job `messaging` fills a stream for a moment, in which the server may look for problems.
+const STREAM_FULL = /^Problem stream_full:/;
+
 expectWarnings({
     '*': [PLAINTEXT, PLAIN_WEBSOCKET, /^Problem key_stopped:/],
-    passwordsAndPermissions: [LOGIN_REFUSED, PLAIN_ERASE, VIOLATION],
-    operatorMode: [PLAIN_ERASE, VIOLATION],
-    rollingRestart: [PLAIN_ERASE],
-    tlsProxyAndDashboard: [/^Problem stream_full:/],
+    passwordsAndPermissions: [LOGIN_REFUSED, PLAIN_ERASE, VIOLATION, STREAM_FULL],
+    operatorMode: [PLAIN_ERASE, VIOLATION, STREAM_FULL],
+    rollingRestart: [PLAIN_ERASE, STREAM_FULL],
+    tlsProxyAndDashboard: [STREAM_FULL],
     oidc: [VIOLATION],
 });
 

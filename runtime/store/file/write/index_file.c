@@ -320,14 +320,11 @@ static enum index_fault read_block(struct file_store *fs, struct index_reader *r
     enum index_fault f = index_get_block(r, &k);
     if (f != INDEX_GOOD)
         return f;
-    struct block *b = NULL;
-    bool sane = block_is_sane(fs, &k);
-    if (sane)
-        b = block_new(fs, (uint32_t)k.index);
-    if (b == NULL) {
+    if (!block_is_sane(fs, &k)) {
         seqset_free(&k.deleted);
-        return sane ? INDEX_NO_MEMORY : INDEX_SHORT;
+        return INDEX_SHORT;
     }
+    struct block *b = block_new(fs, (uint32_t)k.index);
     block_append_to_list(fs, b);
     b->bytes = k.bytes;
     b->first = k.first; /* where the file's records begin is not said: base stays unknown */
