@@ -527,6 +527,11 @@ static const char *limit_description(enum js_error error)
 
 void call_refuse(struct js_call *call)
 {
+    const struct js_api_sink *sink = &call->api->options.sink;
+    if (call->failure.is_provisional && sink->postpone != NULL && sink->postpone(sink->ctx)) {
+        call_drop(call);
+        return;
+    }
     /* A client would create a stream that it takes for missing. */
     if (call->failure.error == JS_ERR_STREAM_NOT_FOUND && call_stream_has_failed(call))
         js_fail_text(&call->failure, JS_ERR_STREAM_OFFLINE_REASON, "%s",

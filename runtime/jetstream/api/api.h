@@ -229,6 +229,9 @@ struct js_api_sink {
     /* Returns true if the stored stream could not be recovered and nothing is about to open it. May be
      * NULL. */
     bool (*has_failed)(void *ctx, slice account, slice stream);
+    /* Is called for a provisional refusal. Returns true if the sink will pass the request again, and the
+     * refusal is dropped. May be NULL. */
+    bool (*postpone)(void *ctx);
 };
 
 /* The engine borrows the slices and `meta` for its lifetime. */

@@ -168,6 +168,15 @@ static uint64_t room_of(const struct placement_member *m, enum store_kind storag
     return most > 0 && (uint64_t)most > used ? (uint64_t)most - used : 0;
 }
 
+/* Returns whether the reservations of the assignments leave room for that of the stream. */
+static bool fits_promises(const struct placement_member *m, const struct stream_config *c)
+{
+    bool memory = c->storage == STORE_MEMORY;
+    uint64_t promised = memory ? m->promised_memory : m->promised_storage;
+    int64_t most = memory ? m->peer->max_memory : m->peer->max_storage, wanted = stream_reserved_bytes(c);
+    return wanted == 0 || (wanted <= most && promised <= (uint64_t)(most - wanted));
+}
+
 static bool is_in(const struct peer_set *s, slice id)
 {
     return s != NULL && peer_set_has(s, id);
@@ -254,6 +263,7 @@ static bool is_eligible(const struct placement_state *s, const struct placement_
     if ((uint64_t)stream_reserved_bytes(w->config) > room_of(m, w->config->storage) ||
         (w->must_fit && shortfall_of(m, w) > 0)) {
         why->storage = true;
+        why->is_provisional |= fits_promises(m, w->config);
         return false;
     }
     if (!fits_ha(s, w, m)) {
@@ -448,7 +458,9 @@ bool placement_refuse(const struct placement_refusal *r, const struct stream_con
     put_tags(&out, ", tags not matched [", r->missing, c);
     put_tags(&out, ", tags excluded [", r->excluded, c);
     size_t len = codec_out_ok(&out) ? out.len : sizeof(text) - 1;
-    return js_fail_text(f, JS_ERR_CLUSTER_NO_PEERS, "%.*s", (int)len, text);
+    js_fail_text(f, JS_ERR_CLUSTER_NO_PEERS, "%.*s", (int)len, text);
+    f->is_provisional = r->is_provisional;
+    return false;
 }
 
 bool placement_refuse_settings(struct js_failure *f)

@@ -189,9 +189,12 @@ bool catalog_check_growth(const struct catalog_account *a, const struct stream_c
                  c->num_replicas > old->num_replicas;
     const struct catalog_options *o = &a->meta->options;
     const struct catalog_stream *s = catalog_stream(a, c->name);
-    if (s != NULL && o->fits_replicas != NULL && !o->fits_replicas(o->ctx, s, c))
-        return js_fail(f, c->storage == STORE_MEMORY ? JS_ERR_MEMORY_RESOURCES_EXCEEDED
-                                                     : JS_ERR_STORAGE_RESOURCES_EXCEEDED);
+    if (s != NULL && o->fits_replicas != NULL && !o->fits_replicas(o->ctx, s, c)) {
+        js_fail(f, c->storage == STORE_MEMORY ? JS_ERR_MEMORY_RESOURCES_EXCEEDED
+                                              : JS_ERR_STORAGE_RESOURCES_EXCEEDED);
+        f->is_provisional = true;
+        return false;
+    }
     return check_consumers(limits, c, f) &&
            (!grows || check_bytes(a, limits, c, more, on_disk > 0 ? on_disk : 0, taken, f));
 }

@@ -51,6 +51,7 @@ static bool fill(struct js_failure *f, enum js_error error, const slice *parts, 
 {
     const char *rest = js_error_text(error);
     f->error = error;
+    f->is_provisional = false;
     f->text[0] = 0;
     for (size_t i = 0; i < count; i++) {
         const char *open = strchr(rest, '{'), *close = open == NULL ? NULL : strchr(open, '}');

@@ -165,6 +165,7 @@ static void make_engines(struct js_node *n)
                                                .random = api_random,
                                                .log = api_log,
                                                .disposition = js_clustered_responder,
+                                               .postpone = js_clustered_postpone,
                                                .alternates = api_alternates,
                                                .failed_streams = api_failed_streams,
                                                .has_failed = api_has_failed},

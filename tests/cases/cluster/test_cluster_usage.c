@@ -247,6 +247,37 @@ static void more_replicas_need_room_for_the_present_bytes(void)
     rig_close(&rig);
 }
 
+/* Removes the bytes of S, and asks for more replicas of A before the third server can report that. */
+static void scale_after(const char *call)
+{
+    static const char config[] = "{\"name\":\"A\",\"num_replicas\":3}";
+    char body[11 * BODY + 1] = "";
+    memset(body, 'x', sizeof body - 1);
+    open_limited();
+    while (create("A", 1, "file") == 2)
+        CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.STREAM.DELETE.A", "", "success"));
+    CU_ASSERT_FATAL(rig_expect(&rig, 0, "A", body, "\"seq\":1") && rig_lead_meta(&rig, 0));
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3") && rig_lead(&rig, 0));
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, 1, 1, 9 * BODY));
+    CU_ASSERT_FALSE(scales("A", 3));
+    struct sim_client *c = rig_client(&rig, 0, false);
+    rig_stall(&rig, 2, 0, true);
+    CU_ASSERT_FATAL(rig_expect(&rig, 0, call, "", "success"));
+    sim_client_send(c, "PUB $JS.API.STREAM.UPDATE.A _A.1 %zu\r\n%s\r\n", strlen(config), config);
+    rig_run(&rig, 500 * RIG_MS);
+    rig_stall(&rig, 2, 0, false);
+    rig_run(&rig, 3 * RIG_SECOND);
+    const char *replies = sim_client_sync(c);
+    CU_ASSERT(strstr(replies, "\"num_replicas\":3") != NULL && strstr(replies, "\"error\"") == NULL);
+    rig_close(&rig);
+}
+
+static void more_replicas_get_the_room_of_a_removal_that_is_reported_late(void)
+{
+    scale_after("$JS.API.STREAM.DELETE.S");
+    scale_after("$JS.API.STREAM.PURGE.S");
+}
+
 static void a_flat_limit_counts_every_replica_at_once(void)
 {
     open_limited();
@@ -446,6 +477,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(usage_above_the_limit_is_logged_once),
     UNIT_TEST(streams_with_different_leaders_share_what_is_left),
     UNIT_TEST(more_replicas_need_room_for_the_present_bytes),
+    UNIT_TEST(more_replicas_get_the_room_of_a_removal_that_is_reported_late),
     UNIT_TEST(a_flat_limit_counts_every_replica_at_once),
     UNIT_TEST(a_single_replica_expires_messages_as_it_opens),
     UNIT_TEST(one_replica_of_three_was_down),

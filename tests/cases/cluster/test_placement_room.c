@@ -95,9 +95,57 @@ static void a_restore_goes_to_the_server_with_room(void)
     rig_close(&rig);
 }
 
+static bool asks(const char *call, const char *name, const char *more, const char *wanted)
+{
+    return rig_expect(&rig, 0, text_of("$JS.API.STREAM.%s.%s", call, name),
+                      more == NULL ? "" : text_of("{\"name\":\"%s\",%s}", name, more), wanted);
+}
+
+/* The servers report their storage every ten seconds, and have last done so before each removal. */
+static void a_client_can_use_the_room_that_it_has_just_made(void)
+{
+    const char *most = "\"max_bytes\":900000,\"num_replicas\":3";
+    rig_open(&rig, 1, 3, SMALL);
+    CU_ASSERT_FATAL(asks("CREATE", "A", most, "\"created\""));
+    rig_run(&rig, 61 * RIG_SECOND);
+    CU_ASSERT(asks("DELETE", "A", NULL, "success") && asks("CREATE", "B", most, "\"created\""));
+    rig_run(&rig, 11 * RIG_SECOND);
+    CU_ASSERT(asks("UPDATE", "B", "\"max_bytes\":1000,\"num_replicas\":3", "\"created\""));
+    CU_ASSERT(asks("CREATE", "C", most, "\"created\"") && asks("DELETE", "C", NULL, "success"));
+
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3") && rig_publish(&rig, 0, 1, 80, 1, 10000));
+    rig_run(&rig, 11 * RIG_SECOND);
+    CU_ASSERT(asks("CREATE", "D", most, NO_ROOM) && asks("INFO", "D", NULL, "stream not found"));
+    CU_ASSERT(asks("PURGE", "S", NULL, "success") && asks("CREATE", "D", most, "\"created\""));
+    rig_close(&rig);
+}
+
+static void a_purged_stream_can_move_at_once(void)
+{
+    open_with_large_stream();
+    CU_ASSERT(asks("PURGE", "S", NULL, "success"));
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.UPDATE.S", UPDATE(ON("small")), "\"config\""));
+    rig_close(&rig);
+}
+
+/* No report can change what the assignments reserve. */
+static void reservations_refuse_without_a_wait(void)
+{
+    const char *config = "{\"name\":\"B\",\"max_bytes\":900000}";
+    rig_open(&rig, 1, 3, SMALL);
+    rig_run(&rig, 5 * RIG_SECOND);
+    CU_ASSERT_FATAL(asks("CREATE", "A", "\"max_bytes\":900000,\"num_replicas\":3", "\"created\""));
+    rig_request(&rig, 0, false, "$JS.API.STREAM.CREATE.B", config, 100 * RIG_MS);
+    CU_ASSERT(strstr(rig.reply, NO_ROOM) != NULL);
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_stream_does_not_move_to_a_server_without_room),
     UNIT_TEST(the_meta_leader_always_knows_the_size),
     UNIT_TEST(a_restore_goes_to_the_server_with_room),
+    UNIT_TEST(a_client_can_use_the_room_that_it_has_just_made),
+    UNIT_TEST(a_purged_stream_can_move_at_once),
+    UNIT_TEST(reservations_refuse_without_a_wait),
 };
 UNIT_MAIN("room for placement", tests)

@@ -23,6 +23,8 @@
 
 #define REQUESTS_MAX       100000
 #define REQUESTS_MAX_BYTES ((size_t)256 << 20)
+#define ROOM_WAIT          (2 * NS_PER_SECOND) /* longer than a round of usage reports */
+#define ROOM_STEP          (200 * NS_PER_MS)
 
 enum tag { TAG_API, TAG_STREAM_INFO, TAG_CONSUMER_INFO, TAG_REPORT, TAG_ANSWER, TAG_USAGE, TAG_HANDOVER };
 
@@ -314,6 +316,24 @@ static bool was_served(struct js_clustered *c, const struct internal_msg *m, enu
     return late;
 }
 
+bool js_clustered_postpone(void *node)
+{
+    struct clustered_api *api = ((struct js_node *)node)->clustered->api;
+    api->needs_room = api->may_wait_for_room;
+    return api->needs_room;
+}
+
+/* A client may have just made room, by a delete or purge that the other servers have not reported yet. */
+static void await_room(struct js_clustered *c, const struct internal_msg *m)
+{
+    const bool is_first = c->api->for_room.queue.first == NULL;
+    leader_wait_add(&c->api->for_room, c->node->api_shard, m);
+    if (!is_first)
+        return;
+    js_clustered_publish(c, SLICE_LIT("$SYS.REQ.SERVER.PING.STATSZ"), SLICE_EMPTY, SLICE_EMPTY);
+    leader_wait_serve_after(&c->api->for_room, ROOM_STEP);
+}
+
 void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, enum request_stage stage)
 {
     JS_ASSERT_API_LOOP(c->node);
@@ -352,7 +372,8 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
     slice changed;
     c->api->asks_handover = asks;
     c->api->is_read = !js_api_is_change(l->subject, slice_eq(r.account, c->system->name), &changed);
-    c->api->needs_lead = c->api->needs_commit = false;
+    c->api->needs_lead = c->api->needs_commit = c->api->needs_room = false;
+    c->api->may_wait_for_room = c->node->api_loop->now - l->came < ROOM_WAIT;
     c->api->needs_stream = NULL;
     if (stage == REQUEST_OVERDUE ||
         (info.joining && c->lead != NULL && !slice_eq(r.account, c->system->name) &&
@@ -369,6 +390,9 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
         leader_wait_add(&c->api->for_commit, c->node->api_shard, l);
     else if (c->api->needs_stream != NULL)
         js_clustered_await_stream_leader(c->api->needs_stream, l);
+    c->api->may_wait_for_room = false;
+    if (c->api->needs_room)
+        await_room(c, l);
     send_due_replies(c);
 }
 
@@ -496,6 +520,7 @@ void js_clustered_stop(struct js_node *n, struct net_loop *l)
     net_disarm(l, &c->holder->timer);
     leader_wait_drop(&c->api->for_lead);
     leader_wait_drop(&c->api->for_commit);
+    leader_wait_drop(&c->api->for_room);
     js_stored_end(c);
     net_disarm(l, &c->accounts->timer);
     js_clustered_close_table(c);

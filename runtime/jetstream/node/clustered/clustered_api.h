@@ -33,6 +33,7 @@ struct clustered_api {
     /* The requests that wait until this server's role in the meta group is decided. */
     struct leader_wait for_lead;
     struct leader_wait for_commit; /* Info requests for unknown assets, which the next commit may create. */
+    struct leader_wait for_room;   /* Changes that were refused provisionally, and wait for newer reports. */
 
     /* These describe the request that js_clustered_request is serving, and mean nothing outside that call. */
     bool is_read;       /* The request changes nothing. */
@@ -41,6 +42,8 @@ struct clustered_api {
     bool needs_lead;
     bool needs_commit;                  /* The request waits in `for_commit`. */
     struct hosted_stream *needs_stream; /* The stream for whose leader the request waits, or NULL. */
+    bool may_wait_for_room;
+    bool needs_room; /* The request waits in `for_room`. */
 };
 
 /* Subscribes to $JS.API.> and the internal subjects, and starts the usage reports. Returns false if a subject
@@ -66,6 +69,9 @@ void js_clustered_send(struct js_clustered *, slice subject, struct codec_out *b
  * `disposition` callback of struct js_api_sink. */
 enum js_disposition js_clustered_responder(void *node, enum js_request_scope, slice account, slice stream,
                                            slice consumer, struct js_failure *);
+/* Returns whether the request that is being served will be served again after newer reports of the servers.
+ * That ends two seconds after its arrival. It is the `postpone` callback of struct js_api_sink. */
+bool js_clustered_postpone(void *node);
 /* Returns this server's role for a stream, or for its consumer if that is not NULL. Every replica of a
  * consumer returns API_LEADS, because only the stream's loop knows the consumer's leader. */
 enum api_role js_clustered_role(void *clustered, const struct asset_stream *, const struct asset_consumer *);

@@ -51,10 +51,15 @@ static void serve_all(void *ctx)
     leader_wait_serve(ctx);
 }
 
-void leader_wait_serve_soon(struct leader_wait *w)
+void leader_wait_serve_after(struct leader_wait *w, int64_t delay)
 {
     if (w->queue.first != NULL)
-        js_shard_arm(w->shard, &w->timer, w->shard->loop->now + 1, serve_all, w);
+        js_shard_arm(w->shard, &w->timer, w->shard->loop->now + delay, serve_all, w);
+}
+
+void leader_wait_serve_soon(struct leader_wait *w)
+{
+    leader_wait_serve_after(w, 1);
 }
 
 void leader_wait_drop(struct leader_wait *w)
