@@ -16,7 +16,7 @@ set(MIDGE_NOT_SHORT_TESTS
 
 # Tests that only the soak run plays: repetitions of the scenarios, real faults, packages, and the Go server's timing.
 set(MIDGE_SOAK_TESTS
-    "scenarios_(1loop|go|real_timers)" "matrix_sample" "fabric_(midge|go)_first" "with_go_.*" "allocations_.*"
+    "scenarios_(1loop|go|real_timers)" "matrix_sample" "fabric_(midge|go)_first" "with_go_.*" "whole_.*" "allocations_.*"
     "test_(consumer_go|config_parity|monitor_parity|raft_interop|raft_process)" "test_full_size_formats"
     "differential_(client_lines|json_texts|permissions)"
     "client_js_(faults|faults_large|replace|rolling|monitoring|dashboard|console_(full|cluster|firefox)|system_replies|oidc_jose_long|oidc_rules_long)" "client_browser"
@@ -63,7 +63,7 @@ set(MIDGE_TEST_PROGRAMS "test_.*" "fuzz_.*")
 set(MIDGE_SIMULATION_NICE 4)
 
 # Long tests start early. A new build directory has no times from an earlier run, and would end with one of them alone.
-set(MIDGE_EARLY_TESTS "commands" "test_(growth|history_program.*|mqtt_sim.*|raft_sim_bugs|store_tool)")
+set(MIDGE_EARLY_TESTS "commands" "test_(growth|history_program.*|mqtt_sim.*|raft_sim_bugs|rollback|store_tool)")
 
 # Tests that mostly wait for up to three servers, and their share of the budget.
 set(MIDGE_WAITING_TESTS
@@ -178,6 +178,9 @@ function(midge_add_test name program)
     if(NOT in_soak AND NOT with_go)
         set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT_MODIFICATION NATS_SERVER=unset:)
     endif()
+    if(MIDGE_SANITIZE AND NOT name MATCHES "^whole_") # A seed costs up to ten times as much there.
+        set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT_MODIFICATION UNIT_SAMPLE=set:1)
+    endif()
     if(waits)
         set_tests_properties(${name} PROPERTIES PROCESSORS ${MIDGE_WAITING_SHARE})
     elseif(is_program)
@@ -192,6 +195,19 @@ function(midge_add_test name program)
     midge_is_listed(${name} MIDGE_TESTS_ALSO_WITH_GO also_with_go)
     if(also_with_go)
         midge_add_test(with_go_${name} ${program} ${ARGN})
+    endif()
+endfunction()
+
+# midge_add_whole_test(NAME SOURCE): if the gate plays only a sample of the test under AddressSanitizer
+# (tests/support/unit.h), the soak run plays all of it there as whole_NAME.
+function(midge_add_whole_test name source)
+    if(NOT MIDGE_SANITIZE STREQUAL "address")
+        return()
+    endif()
+    file(STRINGS ${source} samples REGEX "unit_amount|UNIT_LONG_TEST")
+    if(samples)
+        midge_add_test(whole_${name} ${name})
+        set_tests_properties(whole_${name} PROPERTIES TIMEOUT 3600)
     endif()
 endfunction()
 

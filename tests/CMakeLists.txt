@@ -29,6 +29,7 @@ foreach(directory ${directories})
             continue() # valgrind cannot run beside a sanitizer, and the grammar's test checks no result of the server.
         endif()
         midge_add_test(${test} ${test})
+        midge_add_whole_test(${test} ${directory}/${test}.c)
     endforeach()
 endforeach()
 if(NOT MIDGE_SANITIZE)

@@ -1,31 +1,6 @@
-# What the simulations need beyond their patterns: the numbers of seeds, and the tools that run any seed.
+# What the simulations need beyond their patterns, and the tools that run any seed.
 
-# midge_amount(SOURCE MACRO PLAIN SANITIZED): defines a macro for a file. A seed costs ten times as much under a sanitizer.
-function(midge_amount source macro plain sanitized)
-    set_property(SOURCE ${source} APPEND PROPERTY COMPILE_DEFINITIONS ${macro}=$<IF:$<BOOL:${MIDGE_SANITIZE}>,${sanitized},${plain}>)
-endfunction()
-midge_amount(cases/fabric/test_link_allocations.c ALLOCATION_STEP 1 13)
-midge_amount(simulations/allocation/sweep.c SWEEP_THINNING 1 5)
-midge_amount(simulations/allocation/test_allocation_sweep.c SWEEP_THINNING 1 5)
-midge_amount(simulations/apply/test_apply_sim.c APPLY_SIM_SEEDS 25 6)
-midge_amount(simulations/copy/test_copy_sim.c COPY_SIM_SEEDS 42 9)
-midge_amount(simulations/frozen/test_frozen_sim.c FROZEN_SIM_SEEDS 40 6)
-midge_amount(simulations/history/test_history_programs.c ALLOCATION_STEP 1 12)
-midge_amount(simulations/history/test_history_programs.c PROGRAM_SEEDS 40 6)
-midge_amount(simulations/history/test_history_programs.c SCHEDULES 3 1)
-midge_amount(simulations/history/test_history_sim.c HISTORY_SEEDS 160 32)
-midge_amount(simulations/keys/test_keys_sim.c KEYS_SHARE 4 1)
-midge_amount(simulations/liveness/test_liveness_sim.c LIVENESS_SEEDS 25 6)
-midge_amount(simulations/operator/test_operator_sim.c OPERATOR_SIM_SEEDS 25 6)
-midge_amount(simulations/outage/test_failed_disk_sim.c FAILED_DISK_SEEDS 21 7)
-midge_amount(simulations/outage/test_outage_sim.c OUTAGE_SEEDS 20 5)
-midge_amount(simulations/pipeline/test_pipeline_sim.c PIPELINE_SEEDS 16 4)
-midge_amount(simulations/planned/test_planned_sim.c PLANNED_SEEDS 25 6)
-midge_amount(simulations/raft/test_raft_sim.c RAFT_SIM_SHARE 25 6)
-midge_amount(simulations/raft/test_raft_sim_bugs.c RAFT_SIM_SHARE 25 6)
-midge_amount(simulations/repair/test_repair_sim.c REPAIR_SEEDS 16 4)
-midge_amount(simulations/resize/test_resize_sim.c RESIZE_SIM_SEEDS 25 6)
-midge_amount(simulations/snapshot/test_rollback.c SNAPSHOT_SIM_SEEDS 25 6)
+set_property(SOURCE simulations/allocation/sweep.c APPEND PROPERTY COMPILE_DEFINITIONS CPU_SECONDS_MAX=$<IF:$<BOOL:${MIDGE_SANITIZE}>,25,5>)
 
 # Each main_NAME.c is a tool at the top of the build directory: simulate, raft-sim and history-sim.
 file(GLOB_RECURSE mains CONFIGURE_DEPENDS simulations/main_*.c)

@@ -4,24 +4,46 @@
  * program, so all that a file defines is static. A process runs only one file: the one whose name it was
  * started under, through a link that the build makes. A single test is run with its name as argument.
  *
+ * With UNIT_SAMPLE in the environment, as the gate sets it under a sanitizer, a file plays only a sample: no
+ * UNIT_LONG_TEST, and the smaller number of each unit_amount.
+ *
  * The last line printed is "N passed, N failed[, N skipped]", counted in tests (not assertions), and the exit
  * code is non-zero when one failed or none ran. */
 #ifndef TESTS_UNIT_H
 #define TESTS_UNIT_H
 
 #include <CUnit/Basic.h>
+#include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 struct unit_test {
     const char *name;
     void (*run)(void);
+    bool is_long;
 };
 
-#define UNIT_TEST(fn) \
-    {                 \
-#fn, fn       \
+#define UNIT_TEST(fn)  \
+    {                  \
+#fn, fn, false \
     }
+/* For a search for a planted bug, or a test that takes seconds to repeat paths that others take. */
+#define UNIT_LONG_TEST(fn) \
+    {                      \
+#fn, fn, true      \
+    }
+
+static inline bool unit_plays_sample(void)
+{
+    return getenv("UNIT_SAMPLE") != NULL;
+}
+
+/* Returns a number of seeds, or the step of a sweep. */
+static inline unsigned unit_amount(unsigned whole, unsigned sample)
+{
+    return unit_plays_sample() ? sample : whole;
+}
 
 /* Names each test before it runs, so that the last line of a program that hangs or crashes shows where. */
 static inline void unit_announce(void)
@@ -54,7 +76,7 @@ static inline int unit_run(const char *suite, const struct unit_test *tests, siz
         return 2;
     CU_pSuite s = CU_add_suite_with_setup_and_teardown(suite, NULL, NULL, unit_announce, NULL);
     for (size_t i = 0; i < count; i++) {
-        if (argc < 2 || strcmp(argv[1], tests[i].name) == 0)
+        if (argc < 2 ? !(tests[i].is_long && unit_plays_sample()) : strcmp(argv[1], tests[i].name) == 0)
             CU_add_test(s, tests[i].name, tests[i].run);
     }
     CU_basic_set_mode(CU_BRM_NORMAL);

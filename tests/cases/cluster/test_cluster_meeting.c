@@ -218,7 +218,7 @@ static void another_system_account_is_not_refused(void)
 
 static void an_empty_cluster_replaces_no_assignments(void)
 {
-    for (unsigned seed = 0; seed < 24; seed++) {
+    for (unsigned seed = 0; seed < unit_amount(24, 8); seed++) {
         open_apart(seed, seed % 3 == 0);
         for (unsigned i = 0; i < seed / 2 % 4 * 3; i++)
             CU_ASSERT(rig_await_system(&rig, WEST, "$JS.API.META.LEADER.STEPDOWN", "", "\"success\":true"));
@@ -239,7 +239,7 @@ static void an_empty_cluster_replaces_no_assignments(void)
 /* A cluster has no ID if one member has been down since before its first stream. */
 static void clusters_with_streams_and_no_id_stay_apart(void)
 {
-    for (unsigned seed = 0; seed < 24; seed++) {
+    for (unsigned seed = 0; seed < unit_amount(24, 8); seed++) {
         const bool down[SERVERS] = {[EAST + 2] = seed % 3 != 0, [WEST + 2] = seed % 3 != 1};
         bool west_is_blank = seed % 4 >= 2;
         open_empty(seed, false);

@@ -273,7 +273,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_leader_at_its_limit_hands_over),
     UNIT_TEST(a_mirror_leaves_a_resting_replica),
     UNIT_TEST(an_idle_leader_hands_over_only_that_kind_of_stream),
-    UNIT_TEST(a_full_follower_recovers_when_the_stream_shrinks),
+    UNIT_LONG_TEST(a_full_follower_recovers_when_the_stream_shrinks),
     UNIT_TEST(a_disk_that_a_burst_has_filled_recovers),
     UNIT_TEST(a_catch_up_that_does_not_fit_ends_after_a_purge),
     UNIT_TEST(a_resting_member_returns_when_its_quorum_needs_it),

@@ -79,7 +79,7 @@ static void a_vanished_volume_acknowledges_nothing(void)
 
 static void a_delete_on_another_volume_keeps_the_real_files(void)
 {
-    for (unsigned seed = 1; seed <= 8; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(8, 4); seed++) {
         unsigned host = open_cluster(seed, 1);
         bool stand_in = seed > 2;
         stop(host, host);
@@ -103,7 +103,7 @@ static void a_delete_on_another_volume_keeps_the_real_files(void)
 /* Each seed takes one of the three ways forward. */
 static void an_empty_volume_acknowledges_nothing_for_an_only_copy(void)
 {
-    for (unsigned seed = 1; seed <= 6; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(6, 3); seed++) {
         unsigned host = open_cluster(seed, 1), other = (host + 1) % 3;
         CU_ASSERT(rig_await(rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
                             "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\"}}", "num_pending"));
@@ -146,7 +146,7 @@ static void remount(unsigned server)
 /* Each seed takes one of the three ways forward. */
 static void replicas_on_empty_volumes_do_not_begin_again(void)
 {
-    for (unsigned seed = 1; seed <= 6; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(6, 3); seed++) {
         unsigned hosts[RIG_SERVERS_MAX] = {0};
         (void)open_cluster(seed, 2);
         CU_ASSERT_EQUAL(rig_replicas(rig, 0, hosts), 2);
@@ -256,7 +256,7 @@ static bool acknowledges(unsigned server)
 static void a_member_that_never_had_a_copy_does_not_begin_again(void)
 {
     unsigned played = 0;
-    for (unsigned seed = 1; seed <= 12; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(12, 4); seed++) {
         unsigned order[RIG_SERVERS_MAX] = {0}, late = 4;
         rig_open(rig, seed, 5, "");
         CU_ASSERT(rig_lead_meta(rig, 0));
@@ -288,7 +288,7 @@ static void a_member_that_never_had_a_copy_does_not_begin_again(void)
 /* The second replica misses the third one's addition, and the first then loses its copy. */
 static void a_stream_that_grows_from_two_waits_for_its_third_replica(void)
 {
-    for (unsigned seed = 1; seed <= 8; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(8, 4); seed++) {
         unsigned order[RIG_SERVERS_MAX] = {0};
         const char *storage = seed > 6 ? "\"storage\":\"memory\"" : "\"storage\":\"file\"";
         rig_open(rig, seed, 5, "");
@@ -358,7 +358,7 @@ static void replacements_lead_after_they_have_fetched_their_copies(void)
 
 static void a_blank_cluster_yields_to_a_rolling_remount(void)
 {
-    for (unsigned seed = 1; seed <= 12; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(12, 4); seed++) {
         unsigned replicas = seed % 2 ? 3 : 1, host = open_cluster(seed, replicas);
         stop(0, 2);
         swap(0, 2);
@@ -381,7 +381,7 @@ static void a_blank_cluster_yields_to_a_rolling_remount(void)
 
 static void a_blank_majority_yields(void)
 {
-    for (unsigned seed = 1; seed <= 12; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(12, 4); seed++) {
         (void)open_cluster(seed, 3);
         stop(0, 2);
         swap(1, 2);
@@ -397,7 +397,7 @@ static void a_blank_majority_yields(void)
 /* The clones run on other machines, while the cluster goes on. */
 static void a_clone_that_has_run_elsewhere_is_kept_out(void)
 {
-    for (unsigned seed = 1; seed <= 6; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(6, 3); seed++) {
         (void)open_cluster(seed, 3);
         for (unsigned i = 0; i < 3; i++) {
             op.spares[i] = sim_server_beside(rig->servers[0], 1, "port: 4222\n");
@@ -441,7 +441,7 @@ static void a_renamed_clone_of_a_running_member_is_kept_out(void)
 
 static void all_volumes_come_back_under_new_names(void)
 {
-    for (unsigned seed = 1; seed <= 6; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(6, 3); seed++) {
         bool servers_too = seed % 2;
         (void)open_cluster(seed, 3);
         stop(0, 2);
@@ -489,7 +489,7 @@ static void a_refused_update_changes_nothing(void)
  */
 static void an_outdated_only_copy_is_not_served(void)
 {
-    for (unsigned seed = 1; seed <= 6; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(6, 3); seed++) {
         unsigned replicas = seed % 2 ? 3 : 1, host = open_cluster(seed, replicas),
                  last = replicas == 3 ? 3 : 2;
         CU_ASSERT(rig_add_durable(rig, "C", 0));
@@ -524,7 +524,7 @@ static void an_outdated_only_copy_is_not_served(void)
 /* The old history is longer or shorter than the new one, and may have a term from the clock. */
 static void old_replicas_yield_to_a_stream_that_began_again(void)
 {
-    for (unsigned seed = 1; seed <= 8; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(8, 4); seed++) {
         unsigned hosts[RIG_SERVERS_MAX] = {0}, count = seed % 2 ? 1 : 6;
         (void)open_cluster(seed, 2);
         CU_ASSERT(rig_replicas(rig, 0, hosts) == 2 && rig_await(rig, 0, "s.x", MESSAGE, "\"seq\":3"));
@@ -556,7 +556,7 @@ static void old_replicas_yield_to_a_stream_that_began_again(void)
 /* Both replicas have each acknowledged entry in their logs, but a follower has not applied the last one. */
 static void make_single_applies_the_logs(void)
 {
-    for (unsigned seed = 1; seed <= 16; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(16, 4); seed++) {
         operator_open(&op, seed, getenv("LOG") != NULL ? stdout : NULL);
         for (unsigned i = 0; i < 3; i++)
             op.configs[i].key = seed % 3 == 0 ? "secret" : NULL;

@@ -32,7 +32,7 @@ static void pod_config(char text[200], int n)
  * seeds two servers dial each other for the same slot of their pool, and close both connections. */
 static void test_one_name_forms_one_cluster(void)
 {
-    for (uint64_t seed = 1; seed <= CLUSTER_SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= unit_amount(CLUSTER_SEEDS, 40); seed++) {
         struct sim_server *pods[PODS];
         char config[200], ip[24];
         for (int i = 0; i < PODS; i++) {

@@ -121,7 +121,7 @@ static void sweep(enum kind kind, bool has_leaf, enum operation operation)
     if (operation != SUBSCRIBE)
         subscribe(&p);
     unsigned delivered = 0, lost = 0;
-    for (uint64_t n = 1; lost < 100; n += ALLOCATION_STEP) {
+    for (uint64_t n = 1; lost < 100; n += unit_amount(1, 13)) {
         int status = 0;
         fflush(stdout);
         pid_t child = fork();

@@ -256,7 +256,7 @@ static void a_page_costs_the_same_with_a_million_unfinished_messages(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(a_page_costs_the_same_with_a_million_unfinished_messages),
+    UNIT_LONG_TEST(a_page_costs_the_same_with_a_million_unfinished_messages),
     UNIT_TEST(an_ack_or_a_removal_costs_what_it_settles),
     UNIT_TEST(a_message_costs_the_same_with_many_filters),
     UNIT_TEST(a_woken_consumer_starts_at_its_message),

@@ -293,7 +293,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_stop_writes_only_what_has_changed),
     UNIT_TEST(small_checkpoints_need_no_rename),
     UNIT_TEST(an_interrupted_stop_loses_nothing),
-    UNIT_TEST(an_interrupted_stop_with_shared_syncs_loses_nothing),
+    UNIT_LONG_TEST(an_interrupted_stop_with_shared_syncs_loses_nothing),
     UNIT_TEST(each_file_is_synced_after_a_failed_shared_sync),
 };
 UNIT_MAIN("a large stop", tests)

@@ -109,6 +109,6 @@ static void an_interrupted_stop_loses_nothing(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(the_last_snapshots_share_their_fsyncs),
-    UNIT_TEST(an_interrupted_stop_loses_nothing),
+    UNIT_LONG_TEST(an_interrupted_stop_loses_nothing),
 };
 UNIT_MAIN("a stop with many replicas", tests)

@@ -424,11 +424,17 @@ static void creation_on_a_full_disk(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(removals_of_a_plain_stream),       UNIT_TEST(removals_of_an_encrypted_stream),
-    UNIT_TEST(removals_of_a_compressed_stream),  UNIT_TEST(removals_with_a_sync_interval),
-    UNIT_TEST(removals_of_a_replicated_stream),  UNIT_TEST(removals_of_compressed_and_encrypted_replicas),
-    UNIT_TEST(late_purge_spares_later_messages), UNIT_TEST(erase_waits_for_its_own_journal),
-    UNIT_TEST(publishes_to_many_streams),        UNIT_TEST(creations_and_deletes),
-    UNIT_TEST(refusal_follows_the_revocation),   UNIT_TEST(creation_on_a_full_disk),
+    UNIT_TEST(removals_of_a_plain_stream),
+    UNIT_TEST(removals_of_an_encrypted_stream),
+    UNIT_LONG_TEST(removals_of_a_compressed_stream),
+    UNIT_LONG_TEST(removals_with_a_sync_interval),
+    UNIT_LONG_TEST(removals_of_a_replicated_stream),
+    UNIT_TEST(removals_of_compressed_and_encrypted_replicas),
+    UNIT_TEST(late_purge_spares_later_messages),
+    UNIT_TEST(erase_waits_for_its_own_journal),
+    UNIT_TEST(publishes_to_many_streams),
+    UNIT_TEST(creations_and_deletes),
+    UNIT_TEST(refusal_follows_the_revocation),
+    UNIT_TEST(creation_on_a_full_disk),
 };
 UNIT_MAIN("a lack of descriptors", tests)

@@ -113,7 +113,7 @@ static void remove_file(const char *path)
 
 static void journal_is_replayed_without_the_owners_record(void)
 {
-    for (uint64_t seed = 1; seed <= 20; seed++) {
+    for (uint64_t seed = 1; seed <= unit_amount(20, 6); seed++) {
         rig_open(&rig, seed, 1, modes[seed % 2]);
         confirm_changes();
         crash(SIM_END_POWER);
@@ -223,7 +223,7 @@ static void replay_of_an_unsynced_edit_tears_no_file(void)
 static void server_starts_on_a_full_disk(void)
 {
     enum { POWER_CUT, KILL, KILL_WITHOUT_RESERVE, CASES };
-    for (uint64_t seed = 1; seed <= 12; seed++) {
+    for (uint64_t seed = 1; seed <= unit_amount(12, 6); seed++) {
         open_small(seed, 1, modes[seed % 2]);
         confirm_changes();
         if (seed % CASES == KILL_WITHOUT_RESERVE)

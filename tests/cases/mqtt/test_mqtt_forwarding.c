@@ -1082,7 +1082,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_leaf_cluster_makes_one_copy_of_a_mapped_message),
     UNIT_TEST(a_republished_copy_survives_its_server),
     UNIT_TEST(the_copy_of_a_sourced_message_survives_its_server),
-    UNIT_TEST(a_single_server_keeps_the_copies_of_sourced_messages),
+    UNIT_LONG_TEST(a_single_server_keeps_the_copies_of_sourced_messages),
     UNIT_TEST(the_copies_of_a_batch_survive_their_server),
     UNIT_TEST(a_single_server_retries_a_republished_copy),
     UNIT_TEST(an_imported_request_waits_for_its_responder_and_gets_its_response),

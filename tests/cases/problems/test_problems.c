@@ -1495,7 +1495,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(the_paused_consumer_of_a_source_is_explained),
     UNIT_TEST(the_only_replica_loses_messages),
     UNIT_TEST(a_long_backoff_is_no_problem),
-    UNIT_TEST(a_consumer_that_is_created_again_and_again_is_no_problem),
+    UNIT_LONG_TEST(a_consumer_that_is_created_again_and_again_is_no_problem),
     UNIT_TEST(a_power_cut_after_early_acks_fails_no_stream),
     UNIT_TEST(a_majority_that_falls_silent_is_a_lost_quorum),
     UNIT_TEST(a_member_that_hung_before_an_election_is_offline),

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #define SETTLE (15 * RIG_SECOND) /* is longer than an election, and than the consumers' ack_wait */
-enum { SETTLE_ROUNDS = 6, CPU_SECONDS_MAX = 5 * SWEEP_THINNING };
+enum { SETTLE_ROUNDS = 6 };
 
 /* The exit status of a child. A sanitizer uses 1. */
 enum outcome { CONFIRMED, REFUSED = 2, UNANSWERED, VIOLATED };

@@ -20,7 +20,7 @@ static void sweep(unsigned servers, unsigned replicas, uint64_t usual_step)
     if (plan.servers != servers || plan.replicas != replicas)
         return;
     /* A sample under a sanitizer has only some operations, and others for each deployment. */
-    size_t apart = step == NULL && selection == NULL ? SWEEP_THINNING : 1;
+    size_t apart = step == NULL && selection == NULL ? unit_amount(1, 5) : 1;
     for (size_t i = (servers + replicas) % apart; i < sweep_operation_count; i += apart) {
         if (plan.step > 0) /* The first allocations of most operations are alike. */
             plan.first = 1 + 7 * i % plan.step;

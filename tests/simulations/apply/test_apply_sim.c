@@ -103,7 +103,7 @@ static const char *play(uint64_t seed, FILE *log)
 
 static void test_seeds(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(APPLY_SIM_SEEDS, play), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(25, 6), play), 0);
     printf("%u digests compared, %u messages sourced, %u disks wiped\n", compared, sourced, wipes);
     CU_ASSERT(compared > 0 && sourced > 0 && wipes > 0);
 }
@@ -130,9 +130,9 @@ static void test_positions_forgotten(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(test_seeds),
-    UNIT_TEST(test_replay_decides_again),
-    UNIT_TEST(test_each_checks_the_id),
-    UNIT_TEST(test_limits_from_config),
-    UNIT_TEST(test_positions_forgotten),
+    UNIT_LONG_TEST(test_replay_decides_again),
+    UNIT_LONG_TEST(test_each_checks_the_id),
+    UNIT_LONG_TEST(test_limits_from_config),
+    UNIT_LONG_TEST(test_positions_forgotten),
 };
 UNIT_MAIN("replicas of streams that keep changing, simulated", tests)

@@ -46,7 +46,7 @@ static const char *one_pass(uint64_t n, FILE *log)
 
 static void copies_serve_what_they_hold(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(COPY_SIM_SEEDS, copy_sim), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(42, 9), copy_sim), 0);
 }
 
 static void an_old_journal_over_later_files_is_found(void)
@@ -61,7 +61,7 @@ static void a_new_journal_over_earlier_files_is_found(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(copies_serve_what_they_hold),
-    UNIT_TEST(an_old_journal_over_later_files_is_found),
-    UNIT_TEST(a_new_journal_over_earlier_files_is_found),
+    UNIT_LONG_TEST(an_old_journal_over_later_files_is_found),
+    UNIT_LONG_TEST(a_new_journal_over_earlier_files_is_found),
 };
 UNIT_MAIN("copies of running stores", tests)

@@ -25,7 +25,7 @@ int __wrap_storage_keep_held_edits(struct storage *st, const bool *counts, bool 
 
 static void nothing_is_lost(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(FROZEN_SIM_SEEDS, frozen_sim), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(40, 6), frozen_sim), 0);
 }
 
 static void planted_bugs_are_found(void)
@@ -34,5 +34,5 @@ static void planted_bugs_are_found(void)
         CU_ASSERT(sim_seeds_find_bug(&bug, which, 60, frozen_sim));
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(nothing_is_lost), UNIT_TEST(planted_bugs_are_found)};
+static const struct unit_test tests[] = {UNIT_TEST(nothing_is_lost), UNIT_LONG_TEST(planted_bugs_are_found)};
 UNIT_MAIN("a directory that cannot be changed", tests)

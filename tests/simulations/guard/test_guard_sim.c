@@ -202,7 +202,7 @@ bool __wrap_receivers_would_withhold(struct delivery *d, const struct origin *fr
 
 static void test_no_withheld_message_is_lost(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(SEEDS, withheld_sim), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(SEEDS, SEEDS / 3), withheld_sim), 0);
     CU_ASSERT(withheld_totals.kept > 0 && withheld_totals.shared > 0);
     for (unsigned which = CONSUMERS_SEND_WITHOUT_SURVEY; which <= GROUPS_IGNORE_SURVEYS; which++)
         CU_ASSERT(sim_seeds_find_bug(&bug, which, SEARCHED, withheld_sim));
@@ -210,7 +210,7 @@ static void test_no_withheld_message_is_lost(void)
 
 static void test_the_server_does_for_a_user_only_what_it_may(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(SEEDS, behalf_sim), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(SEEDS, SEEDS / 3), behalf_sim), 0);
     printf("%u accepted, %u refused, %u read, %u written\n", behalf_totals.accepted, behalf_totals.refused,
            behalf_totals.read, behalf_totals.written);
     CU_ASSERT(behalf_totals.accepted > 0 && behalf_totals.refused > 0 && behalf_totals.read > 0 &&
@@ -221,7 +221,7 @@ static void test_the_server_does_for_a_user_only_what_it_may(void)
 
 static void test_every_message_names_its_true_sender(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(SEEDS, sender_sim), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(SEEDS, SEEDS / 3), sender_sim), 0);
     CU_ASSERT(sender_totals.refused > 0);
     for (size_t way = 0; way + 2 < sizeof sender_totals.named / sizeof sender_totals.named[0]; way++)
         CU_ASSERT(sender_totals.named[way] > 0); /* The last two ways are replies, which name nobody. */
@@ -231,14 +231,14 @@ static void test_every_message_names_its_true_sender(void)
 
 static void test_only_requests_reach_the_api(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(SEEDS, api_target_sim), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(SEEDS, SEEDS / 3), api_target_sim), 0);
     for (unsigned which = SERVER_CALLS_ITS_API; which <= LINKS_CARRY_NO_MARK; which++)
         CU_ASSERT(sim_seeds_find_bug(&bug, which, SEARCHED, api_target_sim));
 }
 
 static void test_the_servers_agree_with_the_oracle(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(SEEDS, guard_sim), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(SEEDS, SEEDS / 3), guard_sim), 0);
     CU_ASSERT_PTR_NULL(guard_sim(1101065, NULL)); /* MQTT at a leaf node that may receive nothing */
     for (size_t kind = 0; kind < 4; kind++) {
         printf("kind %zu: %u delivered, %u withheld\n", kind, guard_totals.delivered[kind],
@@ -249,7 +249,7 @@ static void test_the_servers_agree_with_the_oracle(void)
 
 static void test_allowed_work_completes(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(SEEDS, guarded_work_sim), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(SEEDS, SEEDS / 3), guarded_work_sim), 0);
 }
 
 static void test_planted_faults_are_found(void)
@@ -265,7 +265,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_every_message_names_its_true_sender),
     UNIT_TEST(test_only_requests_reach_the_api),
     UNIT_TEST(test_the_server_does_for_a_user_only_what_it_may),
-    UNIT_TEST(test_planted_faults_are_found),
+    UNIT_LONG_TEST(test_planted_faults_are_found),
     UNIT_TEST(test_no_withheld_message_is_lost),
 };
 UNIT_MAIN("guards, simulated", tests)

@@ -36,8 +36,8 @@ static const char *play_cluster(uint64_t seed, FILE *log)
 
 static void programs_pass_and_are_compared(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(4 * PROGRAM_SEEDS, play_single), 0);
-    CU_ASSERT_EQUAL(sim_seeds_run(PROGRAM_SEEDS, play_cluster), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(160, 24), play_single), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(40, 6), play_cluster), 0);
     program_print_totals(&totals, stdout);
     CU_ASSERT(program_compared_enough(&totals));
 }
@@ -89,10 +89,10 @@ static void saved_scripts_pass(void)
     glob_t files;
     CU_ASSERT_FATAL(glob(SCRIPTS "*.txt", 0, NULL, &files) == 0);
     for (size_t i = 0; i < files.gl_pathc; i++) {
-        for (unsigned seed = 0; seed < SCHEDULES; seed++)
+        for (unsigned seed = 0; seed < unit_amount(3, 1); seed++)
             expect_pass(files.gl_pathv[i], seed, 0);
         for (unsigned n = 1; n <= ALLOCATIONS && strstr(files.gl_pathv[i], "without-memory") != NULL;
-             n += ALLOCATION_STEP)
+             n += unit_amount(1, 12))
             expect_pass(files.gl_pathv[i], 0, 4 * n);
     }
     globfree(&files);
@@ -129,6 +129,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(saved_scripts_pass),
     UNIT_TEST(programs_pass_and_are_compared),
     UNIT_TEST(too_few_compared_steps_fail),
-    UNIT_TEST(each_exempt_defect_still_exists),
+    UNIT_LONG_TEST(each_exempt_defect_still_exists),
 };
 UNIT_MAIN("generated programs", tests)

@@ -57,7 +57,7 @@ static const char *play_on_one_server(uint64_t seed, FILE *log)
 
 static void histories_agree_with_the_model(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(HISTORY_SEEDS, play), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(160, 32), play), 0);
 }
 
 /* Returns the first seed that fails with the fault and passes without it. */
@@ -90,8 +90,8 @@ static void state_that_a_restart_loses_is_found(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(histories_agree_with_the_model),
-    UNIT_TEST(the_purge_fault_is_found_and_shrunk),
-    UNIT_TEST(an_unreported_removal_is_found),
-    UNIT_TEST(state_that_a_restart_loses_is_found),
+    UNIT_LONG_TEST(the_purge_fault_is_found_and_shrunk),
+    UNIT_LONG_TEST(an_unreported_removal_is_found),
+    UNIT_LONG_TEST(state_that_a_restart_loses_is_found),
 };
 UNIT_MAIN("histories against the reference model", tests)

@@ -65,8 +65,8 @@ static void test_a_job_that_max_age_removes_is_found(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(test_seeds),
-    UNIT_TEST(test_an_unsynced_dead_letter_is_found),
-    UNIT_TEST(test_an_unsynced_redrive_is_found),
-    UNIT_TEST(test_a_job_that_max_age_removes_is_found),
+    UNIT_LONG_TEST(test_an_unsynced_dead_letter_is_found),
+    UNIT_LONG_TEST(test_an_unsynced_redrive_is_found),
+    UNIT_LONG_TEST(test_a_job_that_max_age_removes_is_found),
 };
 UNIT_MAIN("dead letters and redrives under power cuts, simulated", tests)

@@ -94,12 +94,12 @@ static const char *play_game(uint64_t seed, FILE *log)
 
 static void histories_agree_with_the_model(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(16 * KEYS_SHARE, play_history), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(64, 16), play_history), 0);
 }
 
 static void a_cluster_keeps_order_and_dead_letters(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(3 * KEYS_SHARE, play_game), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(12, 3), play_game), 0);
     CU_ASSERT(sum.delivered > 0 && sum.dead > 0);
 }
 
@@ -126,7 +126,7 @@ static void the_cluster_game_finds_planted_faults(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(histories_agree_with_the_model),
     UNIT_TEST(a_cluster_keeps_order_and_dead_letters),
-    UNIT_TEST(the_model_finds_planted_faults),
-    UNIT_TEST(the_cluster_game_finds_planted_faults),
+    UNIT_LONG_TEST(the_model_finds_planted_faults),
+    UNIT_LONG_TEST(the_cluster_game_finds_planted_faults),
 };
 UNIT_MAIN("ordering by key and dead letters, simulated", tests)

@@ -68,7 +68,7 @@ void __wrap_read_index_on_sequence(struct read_index *p, uint32_t number, raft_i
 
 static void seeds_are_clean(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(LIVENESS_SEEDS, liveness_sim), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(25, 6), liveness_sim), 0);
 }
 
 static void planted_bugs_are_found(void)
@@ -80,6 +80,6 @@ static void planted_bugs_are_found(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(seeds_are_clean),
-    UNIT_TEST(planted_bugs_are_found),
+    UNIT_LONG_TEST(planted_bugs_are_found),
 };
 UNIT_MAIN("liveness of a simulated cluster", tests)

@@ -20,7 +20,7 @@ static void test_histories(void)
 /* Each server of each topology gets one fault here. `simulate mqtt-fleet` runs all combinations. */
 static void fleets_work_on_every_topology(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(MQTT_FLEET_CELLS / 5, mqtt_fleet_sim), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(MQTT_FLEET_CELLS / unit_amount(5, 15), mqtt_fleet_sim), 0);
 }
 
 static void a_refused_retained_message_is_delivered_once(void)

@@ -46,7 +46,7 @@ bool __wrap_announcements_have_stream(const struct announcements *all, slice acc
 
 static void nothing_is_lost(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(OPERATOR_SIM_SEEDS, operator_sim), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(25, 6), operator_sim), 0);
 }
 
 static void planted_bugs_are_found(void)
@@ -55,5 +55,5 @@ static void planted_bugs_are_found(void)
         CU_ASSERT(sim_seeds_find_bug(&bug, which, 60, operator_sim));
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(nothing_is_lost), UNIT_TEST(planted_bugs_are_found)};
+static const struct unit_test tests[] = {UNIT_TEST(nothing_is_lost), UNIT_LONG_TEST(planted_bugs_are_found)};
 UNIT_MAIN("an operator's changes", tests)

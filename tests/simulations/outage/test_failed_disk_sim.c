@@ -68,7 +68,7 @@ static void consumers_that_nobody_has_moved_resume_at_their_position(void)
 
 static void seeds_are_clean(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(FAILED_DISK_SEEDS, failed_disk_sim), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(21, 7), failed_disk_sim), 0);
 }
 
 static void planted_bugs_are_found(void)
@@ -77,6 +77,6 @@ static void planted_bugs_are_found(void)
         CU_ASSERT(sim_seeds_find_bug(&bug, which, 20, failed_disk_sim));
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(seeds_are_clean), UNIT_TEST(planted_bugs_are_found),
+static const struct unit_test tests[] = {UNIT_TEST(seeds_are_clean), UNIT_LONG_TEST(planted_bugs_are_found),
                                          UNIT_TEST(consumers_that_nobody_has_moved_resume_at_their_position)};
 UNIT_MAIN("a failed disk, simulated", tests)

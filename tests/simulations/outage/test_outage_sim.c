@@ -29,7 +29,7 @@ struct stream_service __wrap_stream_service(const struct stream *s)
 
 static void seeds_are_clean(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(OUTAGE_SEEDS, outage_sim), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(20, 5), outage_sim), 0);
 }
 
 static void planted_bugs_are_found(void)
@@ -38,5 +38,5 @@ static void planted_bugs_are_found(void)
         CU_ASSERT(sim_seeds_find_bug(&bug, which, 40, outage_sim));
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(seeds_are_clean), UNIT_TEST(planted_bugs_are_found)};
+static const struct unit_test tests[] = {UNIT_TEST(seeds_are_clean), UNIT_LONG_TEST(planted_bugs_are_found)};
 UNIT_MAIN("outages of a simulated cluster", tests)

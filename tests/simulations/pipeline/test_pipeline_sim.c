@@ -83,7 +83,7 @@ bool __wrap_history_log_fact(struct stream *s, const struct fact *f)
 
 static void pipelines_agree_with_the_model(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(PIPELINE_SEEDS, pipeline_sim), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(16, 4), pipeline_sim), 0);
 }
 
 static const char *play_on_one_server(uint64_t seed, FILE *log)
@@ -116,6 +116,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_source_waits_for_consumers_at_a_start),
     UNIT_TEST(a_leader_with_an_old_filter_keeps_passed_jobs),
     UNIT_TEST(pipelines_agree_with_the_model),
-    UNIT_TEST(the_model_finds_planted_faults),
+    UNIT_LONG_TEST(the_model_finds_planted_faults),
 };
 UNIT_MAIN("pipelines, simulated", tests)

@@ -28,7 +28,7 @@ enum handover_verdict __wrap_handover_take(struct handover *h, const struct inte
 
 static void every_request_gets_its_reply_once(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(PLANNED_SEEDS, planned_sim), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(25, 6), planned_sim), 0);
     /* In these seeds a replica is removed while it handles a get or an info request. */
     CU_ASSERT(planned_sim(100893, NULL) == NULL && planned_sim(200207, NULL) == NULL);
 }
@@ -148,7 +148,7 @@ static void an_unexpected_warning_is_noticed(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(every_request_gets_its_reply_once),
-    UNIT_TEST(planted_faults_are_found),
+    UNIT_LONG_TEST(planted_faults_are_found),
     UNIT_TEST(an_unexpected_warning_is_noticed),
     UNIT_TEST(equal_publishes_are_stored_once_each),
     UNIT_TEST(without_numbers_no_publish_is_lost_and_requests_are_served_once),

@@ -23,17 +23,17 @@ static void run_seeds(uint64_t from, uint64_t to, uint32_t nodes)
 
 static void three_nodes_survive_all_faults(void)
 {
-    run_seeds(1, RAFT_SIM_SHARE, 3);
+    run_seeds(1, unit_amount(25, 6), 3);
 }
 
 static void five_nodes_survive_all_faults(void)
 {
-    run_seeds(1, RAFT_SIM_SHARE, 5);
+    run_seeds(1, unit_amount(25, 6), 5);
 }
 
 static void groups_of_any_size_survive_all_faults(void)
 {
-    run_seeds(3001, 3000 + RAFT_SIM_SHARE, 0);
+    run_seeds(3001, 3000 + unit_amount(25, 6), 0);
 }
 
 /* The whole trace of a seed, to be freed. */

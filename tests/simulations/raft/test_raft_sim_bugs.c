@@ -131,7 +131,7 @@ static void a_failing_plan_is_shortened(void)
     raft_bug = RAFT_BUG_NO_LOG_MATCHING;
     raft_plan_run(&p, &first, NULL);
     size_t before = p.action_count;
-    unsigned runs = raft_plan_shrink(&p, first.violation, RAFT_SIM_SHARE);
+    unsigned runs = raft_plan_shrink(&p, first.violation, 25);
     raft_plan_run(&p, &again, NULL);
     raft_bug = RAFT_BUG_NONE;
     CU_ASSERT(first.failed && runs > 0 && p.action_count < before);

@@ -51,7 +51,7 @@ size_t __wrap_store_repair_wanted(struct store *s, uint64_t from, bool whole_blo
 
 static void damage_heals(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(REPAIR_SEEDS, repair_sim_run), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(16, 4), repair_sim_run), 0);
 }
 
 /* A compressed block could not be read and was removed; its subjects still counted, and evicted restored
@@ -559,8 +559,8 @@ static void an_encrypted_replica_replaces_its_damaged_metadata(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(damage_heals),
     UNIT_TEST(a_seed_that_found_a_fault),
-    UNIT_TEST(the_game_finds_ignored_damage),
-    UNIT_TEST(the_game_finds_an_unchecked_restart),
+    UNIT_LONG_TEST(the_game_finds_ignored_damage),
+    UNIT_LONG_TEST(the_game_finds_an_unchecked_restart),
     UNIT_TEST(the_scrub_finds_damage_that_nobody_reads),
     UNIT_TEST(the_read_that_finds_damage_gets_its_message),
     UNIT_TEST(the_scrub_repairs_a_block_that_fails_with_eio),

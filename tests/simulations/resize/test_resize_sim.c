@@ -43,7 +43,7 @@ enum store_rc __wrap_consumer_state_decode(struct consumer_state *s, slice bytes
 
 static void nothing_is_lost_and_every_change_ends(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(RESIZE_SIM_SEEDS, resize_sim), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(25, 6), resize_sim), 0);
 }
 
 static void a_move_that_never_ends_is_found(void)
@@ -64,8 +64,8 @@ static void a_stream_that_runs_past_its_log_is_found(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(nothing_is_lost_and_every_change_ends),
-    UNIT_TEST(a_move_that_never_ends_is_found),
-    UNIT_TEST(forgotten_acks_are_found),
-    UNIT_TEST(a_stream_that_runs_past_its_log_is_found),
+    UNIT_LONG_TEST(a_move_that_never_ends_is_found),
+    UNIT_LONG_TEST(forgotten_acks_are_found),
+    UNIT_LONG_TEST(a_stream_that_runs_past_its_log_is_found),
 };
 UNIT_MAIN("scaling and moving beside crashes", tests)

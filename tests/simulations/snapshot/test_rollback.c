@@ -149,7 +149,7 @@ static void check_delivery(uint64_t seed, const char *stream, unsigned consumers
 static void consumers_get_all_new_messages(void)
 {
     check_delivery(1, "", 9, 1, true);
-    for (uint64_t seed = 1; seed <= 10; seed++)
+    for (uint64_t seed = 1; seed <= unit_amount(10, 3); seed++)
         check_delivery(seed, ",\"retention\":\"workqueue\"", 1, 3, seed == 1);
     for (uint64_t seed = 1; seed <= 3; seed++)
         check_delivery(seed, ",\"retention\":\"interest\"", 3, 3, false);
@@ -219,7 +219,7 @@ static void limit_messages(unsigned count)
 /* The elections decide whether the stream's log keeps updates that the meta group loses. */
 static void limits_follow_the_assignment(void)
 {
-    for (unsigned seed = 1; seed <= 24; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(24, 6); seed++) {
         open_cluster(seed, "");
         take_older_snapshots();
         for (unsigned n = 0; n <= seed % 2 * 3; n++)
@@ -275,14 +275,14 @@ static void check_earlier_clock(uint64_t seed)
 
 static void the_new_history_wins_under_an_earlier_clock(void)
 {
-    for (uint64_t seed = 1; seed <= 8; seed++)
+    for (uint64_t seed = 1; seed <= unit_amount(8, 5); seed++)
         check_earlier_clock(seed);
 }
 
 /* The third server's snapshot has terms from a restart that the clocks have not reached again. */
 static void new_jobs_outlast_a_snapshot_from_a_later_run(void)
 {
-    for (unsigned seed = 1; seed <= 16; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(16, 4); seed++) {
         open_cluster(seed, ",\"retention\":\"workqueue\"");
         add_consumer(0, 3);
         publish("common", 2);
@@ -372,7 +372,7 @@ static void check_corrected_clocks(uint64_t seed, unsigned joining, bool awaits_
 
 static void new_jobs_outlast_a_correction_of_the_clocks(void)
 {
-    for (unsigned seed = 1; seed <= 6; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(6, 2); seed++) {
         check_corrected_clocks(seed, seed % JOININGS, true, true);
         check_corrected_clocks(seed, seed % 2 == 0 ? JOINS_LAST : JOINS_AT_ONCE, false, true);
     }
@@ -417,7 +417,7 @@ static void a_member_returns_after_many_restarts(void)
 
 static void new_jobs_outlast_a_stop_before_the_meta_election(void)
 {
-    for (unsigned seed = 1; seed <= 12; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(12, 3); seed++) {
         check_corrected_clocks(seed, MEETS_ONE, false, true);
         check_corrected_clocks(seed, MEETS_ONE_TWICE, false, true);
     }
@@ -425,7 +425,7 @@ static void new_jobs_outlast_a_stop_before_the_meta_election(void)
 
 static void new_jobs_outlast_a_snapshot_from_the_first_seconds_of_a_restart(void)
 {
-    for (unsigned seed = 1; seed <= 12; seed++)
+    for (unsigned seed = 1; seed <= unit_amount(12, 3); seed++)
         check_corrected_clocks(seed, seed % JOININGS, seed % 2 == 0, false);
 }
 
@@ -433,7 +433,7 @@ static void new_jobs_outlast_a_snapshot_from_the_first_seconds_of_a_restart(void
  * with the third, which has only heard of that start from the second. */
 static void a_stop_before_the_meta_election_keeps_no_member_out(void)
 {
-    for (unsigned seed = 1; seed <= 12; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(12, 3); seed++) {
         open_cluster(seed, "");
         rig_run(rig, 3 * RIG_SECOND);
         for (unsigned i = 0; i < 3; i++)
@@ -541,7 +541,7 @@ static void an_only_copy_returns_to_its_group(void)
 
 static void snapshots_around_a_move_lose_nothing(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(SNAPSHOT_SIM_SEEDS, snapshot_sim), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(25, 6), snapshot_sim), 0);
     CU_ASSERT_PTR_NULL(
         snapshot_sim(1596, NULL)); /* An empty member opens before it learns of the move's end. */
     CU_ASSERT_PTR_NULL(snapshot_sim(313, NULL));  /* Only the removed member has a log with its removal. */
@@ -569,7 +569,7 @@ static void restore_server(unsigned server)
  * the clocks return to that time too, and with the later ones to the moment of the stream's creation. */
 static void a_first_leader_does_not_use_its_term_again(void)
 {
-    for (unsigned seed = 1; seed <= 8; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(8, 5); seed++) {
         unsigned order[RIG_SERVERS_MAX] = {0};
         open_with_long_log(seed);
         for (unsigned i = 0; i < rig->count; i++)
@@ -656,7 +656,7 @@ static void take_jobs_on_a_minority(uint64_t seed, unsigned order[RIG_SERVERS_MA
 /* Every other time, the two are restarted with the right time when the third replica returns. */
 static void a_later_snapshot_makes_no_quorum_with_servers_that_have_taken_jobs(void)
 {
-    for (unsigned seed = 1; seed <= 6; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(6, 2); seed++) {
         unsigned order[RIG_SERVERS_MAX] = {0};
         take_jobs_on_a_minority(seed, order);
         for (unsigned i = 0; seed % 2 == 0 && i < 2; i++) {
@@ -675,7 +675,7 @@ static void a_later_snapshot_makes_no_quorum_with_servers_that_have_taken_jobs(v
 
 static void running_replicas_keep_their_jobs_when_a_later_majority_returns(void)
 {
-    for (unsigned seed = 1; seed <= 6; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(6, 2); seed++) {
         unsigned order[RIG_SERVERS_MAX] = {0};
         take_jobs_on_a_minority(seed, order);
         for (unsigned i = 2; i < 5; i++)
@@ -689,7 +689,7 @@ static void running_replicas_keep_their_jobs_when_a_later_majority_returns(void)
 /* The other three miss that run, and the two miss the restart that follows it. */
 static void a_run_of_a_minority_keeps_no_member_out(void)
 {
-    for (unsigned seed = 1; seed <= 4; seed++) {
+    for (unsigned seed = 1; seed <= unit_amount(4, 1); seed++) {
         rig_open(rig, seed, 5, "");
         CU_ASSERT_FATAL(rig_create(rig, 0, "\"num_replicas\":3"));
         for (unsigned run = 0; run < 4; run++) {
@@ -722,7 +722,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(new_jobs_outlast_a_correction_of_the_clocks),
     UNIT_TEST(new_jobs_outlast_a_stop_before_the_meta_election),
     UNIT_TEST(a_stop_before_the_meta_election_keeps_no_member_out),
-    UNIT_TEST(new_jobs_outlast_many_restarts_without_the_later_snapshot),
+    UNIT_LONG_TEST(new_jobs_outlast_many_restarts_without_the_later_snapshot),
     UNIT_TEST(a_member_returns_after_many_restarts),
     UNIT_TEST(missed_restarts_keep_no_member_out),
     UNIT_TEST(snapshots_around_a_move_lose_nothing),

@@ -24,7 +24,7 @@ static void seeds_to_run(unsigned long long *first, unsigned long long *last)
 {
     const char *seeds = getenv("SEEDS");
     *first = 1;
-    *last = SEEDS_DEFAULT;
+    *last = unit_amount(SEEDS_DEFAULT, SEEDS_DEFAULT / 3);
     if (seeds != NULL && sscanf(seeds, "%llu..%llu", first, last) == 1)
         *last = *first;
 }

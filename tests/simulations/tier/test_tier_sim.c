@@ -106,5 +106,6 @@ static void planted_bugs_are_found(void)
         CU_ASSERT(sim_seeds_find_bug(&bug, sought, SEEDS_TO_FIND, play_suitable));
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(the_invariants_hold), UNIT_TEST(planted_bugs_are_found)};
+static const struct unit_test tests[] = {UNIT_TEST(the_invariants_hold),
+                                         UNIT_LONG_TEST(planted_bugs_are_found)};
 UNIT_MAIN("tiered storage, simulated", tests)

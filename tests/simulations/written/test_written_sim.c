@@ -72,7 +72,7 @@ static void test_a_start_that_drops_written_entries_is_found(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(test_seeds),
-    UNIT_TEST(test_a_commit_on_a_quorum_of_receipts_is_found),
-    UNIT_TEST(test_a_start_that_drops_written_entries_is_found),
+    UNIT_LONG_TEST(test_a_commit_on_a_quorum_of_receipts_is_found),
+    UNIT_LONG_TEST(test_a_start_that_drops_written_entries_is_found),
 };
 UNIT_MAIN("replica_ack: written, simulated", tests)

@@ -295,10 +295,10 @@ static void test_go_server_reads_recorded_removals(void)
 /* The first test needs NATS_SERVER as it was given. */
 static const struct unit_test tests[] = {UNIT_TEST(test_go_server_reads_recorded_removals),
                                          UNIT_TEST(test_one_server),
-                                         UNIT_TEST(test_cluster),
+                                         UNIT_LONG_TEST(test_cluster),
                                          UNIT_TEST(test_one_server_of_0_4_0),
-                                         UNIT_TEST(test_cluster_of_0_4_0),
-                                         UNIT_TEST(test_stores_of_0_5_0),
+                                         UNIT_LONG_TEST(test_cluster_of_0_4_0),
+                                         UNIT_LONG_TEST(test_stores_of_0_5_0),
                                          UNIT_TEST(test_stores_of_0_6_0),
                                          UNIT_TEST(test_a_gap_that_the_journal_fills_is_no_damage),
                                          UNIT_TEST(test_file_times_alone_prove_nothing)};
