@@ -158,7 +158,7 @@ bool meta_lead_adopt_stream(struct meta_lead *l, slice account, const struct str
     const struct placement_state *placement_view = lead_refresh(l, false);
     const struct placement_member *m = placement_member(placement_view, peer);
     struct client_info client = {.account = account};
-    const struct meta_request req = {&client, SLICE_EMPTY, SLICE_EMPTY, created, SLICE_EMPTY};
+    const struct meta_request req = {&client, SLICE_EMPTY, SLICE_EMPTY, created, SLICE_EMPTY, false};
     struct group_builder d = {.group = {.store = c->storage}};
     struct stream_assignment a = lead_assignment_for(&req);
     char sync[LEAD_SYNC_LEN];

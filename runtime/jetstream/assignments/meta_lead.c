@@ -126,10 +126,11 @@ struct stream_assignment lead_assignment_for(const struct meta_request *req)
 
 /* ---- where a stream goes ---- */
 
-/* Fills `out` with the clusters that a stream without a placement may go to, the nearest first. A client of a
- * cluster without JetStream may use any other, even if its server has not named them. */
+/* Fills `out` with the clusters that a stream may go to if its placement names none, the client's first. Only
+ * a Go server names alternates. Without them, tags and a client of a cluster without JetStream may use any.
+ */
 static void clusters_for(const struct placement_state *placement_view, const struct client_info *client,
-                         struct peer_set *out)
+                         bool has_tags, struct peer_set *out)
 {
     struct peer_set all = {0};
     for (size_t i = 0; i < placement_view->count; i++) {
@@ -139,8 +140,8 @@ static void clusters_for(const struct placement_state *placement_view, const str
     }
     peer_set_add(out, client->cluster);
     peer_set_add_all(out, &client->alternates);
-    for (size_t i = 0; i < all.count && client->alternates.count == 0 && !peer_set_has(&all, client->cluster);
-         i++)
+    const bool uses_any = client->alternates.count == 0 && (has_tags || !peer_set_has(&all, client->cluster));
+    for (size_t i = 0; uses_any && i < all.count; i++)
         peer_set_add(out, all.ids[i]);
 }
 
@@ -162,7 +163,7 @@ bool lead_place_stream(struct meta_lead *l, const struct meta_request *req, cons
                                         .needs_midge =
                                             lead_needs_midge(l, client_info_owner(client), c->name),
                                         .bytes = bytes,
-                                        .must_fit = old != NULL,
+                                        .must_fit = old != NULL || req->may_wait,
                                         .holders = &holders,
                                         .has = has,
                                         .has_count = old == NULL ? 0 : lead_ha_of_stream(l, old, has)};
@@ -174,8 +175,8 @@ bool lead_place_stream(struct meta_lead *l, const struct meta_request *req, cons
     if (fixed)
         peer_set_add(&clusters, c->placement.cluster);
     else
-        clusters_for(placement_view, client, &clusters);
-    for (size_t i = 0; i < clusters.count; i++) {
+        clusters_for(placement_view, client, c->has_placement && c->placement.tags.count > 0, &clusters);
+    for (size_t i = 0; i < clusters.count && !(why.is_provisional && req->may_wait); i++) {
         request.cluster = clusters.ids[i];
         if (!placement_choose(placement_view, &request, &d->peers, &why))
             continue;

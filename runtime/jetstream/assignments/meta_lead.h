@@ -54,6 +54,8 @@ struct meta_request {
     slice subject, reply;
     int64_t now; /* ns of the Unix epoch */
     slice home;  /* a cluster to try before the client's, or empty */
+    /* A provisional refusal (js_failure) makes the request wait, which is better than a second choice. */
+    bool may_wait;
 };
 
 /* ---- streams ---- */

@@ -85,8 +85,8 @@ static void a_restore_goes_to_the_server_with_room(void)
         sim_conn_api(site_conn(&site, false), "STREAM.SNAPSHOT.S", "{\"deliver_subject\":\"_BACKUP\"}");
     CU_ASSERT_FATAL(site_download(&site, inbox, &archive));
     json_assign(json_get(backup, "config"), "placement", "null");
+    rig_run(&rig, 11 * RIG_SECOND); /* The third server reports that it is full. */
     CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.DELETE.S", "", "success"));
-    rig_run(&rig, 11 * RIG_SECOND);
     CU_ASSERT(site_upload(&site, (struct event){.stream = "S", .dice = 999}, backup, buf_view(&archive)));
     CU_ASSERT(rig_await_copy(&rig, 2, 118));
     json_free(backup);

@@ -136,8 +136,12 @@ static void propose_change(struct js_clustered *c, struct js_task *t)
     /* A request of the system account has no client info, so this cluster is the default. */
     struct client_info client = {.cluster = c->node->options.clustering.name};
     struct js_failure why = {0};
-    struct meta_request ask = {&client, t->subject, t->reply, js_node_wall(c->node),
-                               t->kind == JS_STREAM_RESTORE ? t->restore.cluster : SLICE_EMPTY};
+    struct meta_request ask = {&client,
+                               t->subject,
+                               t->reply,
+                               js_node_wall(c->node),
+                               t->kind == JS_STREAM_RESTORE ? t->restore.cluster : SLICE_EMPTY,
+                               c->api->may_wait_for_room};
     struct codec_out subject = js_out();
     bool removes = t->kind == JS_STREAM_DELETE || t->kind == JS_CONSUMER_DELETE;
     bool creates = t->kind == JS_STREAM_CREATE || t->kind == JS_CONSUMER_CREATE;
@@ -179,7 +183,7 @@ static void propose_change(struct js_clustered *c, struct js_task *t)
 static void purge_account(struct js_clustered *c, struct js_task *t)
 {
     const struct client_info client = {.account = t->account};
-    const struct meta_request ask = {&client, SLICE_EMPTY, SLICE_EMPTY, js_node_wall(c->node), SLICE_EMPTY};
+    const struct meta_request ask = {.client = &client, .now = js_node_wall(c->node)};
     const struct names *streams =
         c->lead == NULL ? NULL : meta_engine_streams(meta_lead_table(c->lead), t->account);
     struct js_failure why = {0};

@@ -134,7 +134,7 @@ static inline struct client_info cluster_client(void)
 static inline enum js_error cluster_create(struct meta_cluster *c, const char *json, bool update)
 {
     const struct client_info client = cluster_client();
-    const struct meta_request ask = {&client, SLICE_LIT("s"), SLICE_LIT("r"), c->now++, SLICE_EMPTY};
+    const struct meta_request ask = {&client, SLICE_LIT("s"), SLICE_LIT("r"), c->now++, SLICE_EMPTY, false};
     struct stream_config config;
     struct js_failure f = {0};
     CU_ASSERT_TRUE_FATAL(stream_config_read(slice_str(json), true, &config, &f));
@@ -149,7 +149,7 @@ static inline enum js_error cluster_consume(struct meta_cluster *c, const char *
                                             const char *json)
 {
     const struct client_info client = cluster_client();
-    const struct meta_request ask = {&client, SLICE_LIT("s"), SLICE_LIT("r"), c->now++, SLICE_EMPTY};
+    const struct meta_request ask = {&client, SLICE_LIT("s"), SLICE_LIT("r"), c->now++, SLICE_EMPTY, false};
     struct consumer_config config;
     struct js_failure f = {0};
     CU_ASSERT_TRUE_FATAL(consumer_config_read(slice_str(json), true, &config, &f));
@@ -162,7 +162,7 @@ static inline enum js_error cluster_consume(struct meta_cluster *c, const char *
 static inline enum js_error cluster_delete(struct meta_cluster *c, const char *stream, const char *consumer)
 {
     const struct client_info client = cluster_client();
-    const struct meta_request ask = {&client, SLICE_LIT("s"), SLICE_LIT("r"), c->now++, SLICE_EMPTY};
+    const struct meta_request ask = {&client, SLICE_LIT("s"), SLICE_LIT("r"), c->now++, SLICE_EMPTY, false};
     struct js_failure f = {0};
     if (consumer == NULL)
         meta_lead_delete_stream(c->lead, &ask, slice_str(stream), &f);

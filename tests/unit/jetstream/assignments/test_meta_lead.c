@@ -182,7 +182,8 @@ static void one_change_at_a_time(void)
 static void moves_can_be_taken_back(void)
 {
     const struct client_info client = cluster_client();
-    const struct meta_request ask = {&client, SLICE_LIT("s"), SLICE_LIT("back"), CLUSTER_NOW, SLICE_EMPTY};
+    const struct meta_request ask = {&client,     SLICE_LIT("s"), SLICE_LIT("back"),
+                                     CLUSTER_NOW, SLICE_EMPTY,    false};
     struct js_failure f = {0};
     struct meta_cluster c;
     struct peer_set before = {0}, after = {0};
@@ -252,7 +253,8 @@ static void expect_interest_is_held(struct meta_cluster *c)
 static void interest_is_held_during_every_reconfiguration(void)
 {
     const struct client_info client = cluster_client();
-    const struct meta_request ask = {&client, SLICE_LIT("s"), SLICE_LIT("r"), CLUSTER_NOW, SLICE_EMPTY};
+    const struct meta_request ask = {&client,     SLICE_LIT("s"), SLICE_LIT("r"),
+                                     CLUSTER_NOW, SLICE_EMPTY,    false};
     struct js_failure f = {0};
     struct meta_cluster c;
     char gone[9] = {0};
@@ -276,7 +278,8 @@ static void interest_is_held_during_every_reconfiguration(void)
 static void replaced_servers(void)
 {
     const struct client_info client = cluster_client();
-    const struct meta_request ask = {&client, SLICE_LIT("s"), SLICE_LIT("r"), CLUSTER_NOW, SLICE_EMPTY};
+    const struct meta_request ask = {&client,     SLICE_LIT("s"), SLICE_LIT("r"),
+                                     CLUSTER_NOW, SLICE_EMPTY,    false};
     struct js_failure f = {0};
     struct meta_cluster c;
     cluster_open(&c, 4, 4);
@@ -310,7 +313,8 @@ static void replaced_servers(void)
 static void one_consumer_moves_alone(void)
 {
     const struct client_info client = cluster_client();
-    const struct meta_request ask = {&client, SLICE_LIT("s"), SLICE_LIT("r"), CLUSTER_NOW, SLICE_EMPTY};
+    const struct meta_request ask = {&client,     SLICE_LIT("s"), SLICE_LIT("r"),
+                                     CLUSTER_NOW, SLICE_EMPTY,    false};
     struct js_failure f = {0};
     struct meta_cluster c;
     cluster_open(&c, 3, 4);
@@ -528,7 +532,7 @@ static void some_request(struct meta_cluster *c)
 {
     static const char *const kinds[] = {"limits", "interest", "workqueue"};
     const struct client_info client = cluster_client();
-    const struct meta_request ask = {&client, SLICE_LIT("s"), SLICE_LIT("r"), c->now++, SLICE_EMPTY};
+    const struct meta_request ask = {&client, SLICE_LIT("s"), SLICE_LIT("r"), c->now++, SLICE_EMPTY, false};
     struct js_failure f = {0};
     char name[8], consumer[8], json[128];
     snprintf(name, sizeof(name), "s%zu", below(c, 4));
