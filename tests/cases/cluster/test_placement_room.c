@@ -128,6 +128,45 @@ static void a_purged_stream_can_move_at_once(void)
     rig_close(&rig);
 }
 
+/* Deletes S, which fills the servers, while the third server hangs. Then asks for that room, and gets no
+ * reply yet. */
+static struct sim_client *create_while_a_server_hangs(void)
+{
+    static const char config[] = "{\"name\":\"B\",\"max_bytes\":900000,\"num_replicas\":3}";
+    rig_open(&rig, 1, 3, SMALL);
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3") && rig_publish(&rig, 0, 1, 80, 1, 10000));
+    CU_ASSERT_FATAL(rig_lead(&rig, 0) && rig_lead_meta(&rig, 1));
+    rig_run(&rig, 11 * RIG_SECOND);
+    struct sim_client *c = rig_client(&rig, 0, false);
+    sim_server_stall(rig.servers[2], SIM_STALL_ALL);
+    CU_ASSERT_FATAL(asks("DELETE", "S", NULL, "success"));
+    sim_client_send(c, "PUB $JS.API.STREAM.CREATE.B _A.1 %zu\r\n%s\r\n", strlen(config), config);
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT_EQUAL(sim_client_count(c, "MSG "), 0);
+    return c;
+}
+
+static void a_creation_waits_for_a_slow_server(void)
+{
+    struct sim_client *c = create_while_a_server_hangs();
+    sim_server_stall(rig.servers[2], SIM_STALL_NONE);
+    rig_run(&rig, 3 * RIG_SECOND);
+    CU_ASSERT_EQUAL(sim_client_count(c, "\"did_create\":true"), 1);
+    rig_close(&rig);
+}
+
+static void a_waiting_creation_ends_with_its_meta_leader(void)
+{
+    create_while_a_server_hangs();
+    rig_stop(&rig, 1);
+    sim_server_stall(rig.servers[2], SIM_STALL_NONE);
+    rig_start(&rig, 1);
+    rig_run(&rig, 20 * RIG_SECOND);
+    CU_ASSERT(asks("INFO", "B", NULL, "stream not found"));
+    CU_ASSERT(asks("CREATE", "B", "\"max_bytes\":900000,\"num_replicas\":3", "\"did_create\":true"));
+    rig_close(&rig);
+}
+
 /* No report can change what the assignments reserve. */
 static void reservations_refuse_without_a_wait(void)
 {
@@ -146,6 +185,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_restore_goes_to_the_server_with_room),
     UNIT_TEST(a_client_can_use_the_room_that_it_has_just_made),
     UNIT_TEST(a_purged_stream_can_move_at_once),
+    UNIT_TEST(a_creation_waits_for_a_slow_server),
+    UNIT_TEST(a_waiting_creation_ends_with_its_meta_leader),
     UNIT_TEST(reservations_refuse_without_a_wait),
 };
 UNIT_MAIN("room for placement", tests)
