@@ -1,7 +1,7 @@
 /* http.rl: the lines of HTTP/1.1 (RFC 9112): request line, status line, header line, chunk size.
  *
  * A line may end anywhere in a read and go on in the next: positions are offsets from its first byte. A bare LF ends a
- * line, too. */
+ * line of the head, too. A chunk's lines need CRLF, because proxies disagree on where a bare LF puts the data. */
 #include "codec/http_line.h"
 
 %%{
@@ -65,8 +65,8 @@
             | eol @empty
             | name ':' ws* ( value >mark1 %mark2 )? eol @done;
 
-    chunk  := xdigit{1,15} $hex ( ws* ';' text* | ws* ) eol @done;
-    crlf   := eol @done;
+    chunk  := xdigit{1,15} $hex ( ws* ';' text* | ws* ) '\r\n' @done;
+    crlf   := '\r\n' @done;
 }%%
 
 %% write data;

@@ -225,6 +225,8 @@ static enum codec_rc next_header(struct codec_http *ps, slice *in, struct codec_
     enum codec_rc rc = read_line(ps, HTTP_PART_HEADER, *in, e, CODEC_HTTP_BAD_HEADER, &empty);
     if (rc != CODEC_EVENT)
         return rc;
+    if (trailer && (ps->pos < 2 || in->ptr[ps->pos - 2] != '\r'))
+        return fail(ps, e, CODEC_HTTP_BAD_CHUNK, ps->pos - 1);
     if (!empty) {
         e->kind = trailer ? CODEC_HTTP_TRAILER : CODEC_HTTP_HEADER;
         e->header.id = ps->name;

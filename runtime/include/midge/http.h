@@ -13,10 +13,10 @@
  * stop calling (`upgrade` tells that one is offered). A response to HEAD, or a 2xx to CONNECT, has no body
  * whatever its headers say: call codec_http_no_body after its END.
  *
- * One empty line before a request is passed over. As the Go server does: a bare LF ends a line, HTTP/1.0 is
- * taken, header names are compared in any letter case. Unlike it: folded header lines are refused, as RFC
- * 9112 allows. Limits: max_head bytes for start line and headers together. Nothing is allocated. Rules of
- * calls: codec.h. */
+ * One empty line before a request is passed over. As the Go server does: a bare LF ends a line of the head (a
+ * chunked body needs CRLF), HTTP/1.0 is taken, header names are compared in any letter case. Unlike it:
+ * folded header lines are refused, as RFC 9112 allows. Limits: max_head bytes for start line and headers
+ * together. Nothing is allocated. Rules of calls: codec.h. */
 #ifndef MIDGE_HTTP_H
 #define MIDGE_HTTP_H
 

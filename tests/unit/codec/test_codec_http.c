@@ -267,6 +267,11 @@ static void test_refused(void)
             42);
     refuses(REQ, "A / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\nx\r\n", CODEC_HTTP_BAD_CHUNK, 44);
     refuses(REQ, "A / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nxy\r\n", CODEC_HTTP_BAD_CHUNK, 48);
+    refuses(REQ, "A / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n1;a\nx", CODEC_HTTP_BAD_CHUNK, 47);
+    refuses(REQ, "A / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\n0", CODEC_HTTP_BAD_CHUNK, 48);
+    refuses(REQ, "A / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\n", CODEC_HTTP_BAD_CHUNK, 47);
+    refuses(REQ, "A / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nT: 1\n\r\n", CODEC_HTTP_BAD_CHUNK,
+            51);
     refuses(REQ, "A / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n1000000000000000\r\n",
             CODEC_HTTP_BAD_CHUNK, 59);
 }
