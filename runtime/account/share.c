@@ -4,6 +4,7 @@
 #include "account/account.h"
 #include "base/arena.h"
 #include "base/container_of.h"
+#include "interest/subject_set.h"
 #include "interest/transform.h"
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -108,6 +109,7 @@ void sharing_release(struct sharing *s, struct epoch_reader *r)
 static void free_share(struct share *share, bool streams)
 {
     account_mappings_free(share->mappings);
+    subject_set_free(share->stamped);
     for (size_t i = 0; i < share->service_count; i++)
         transform_free(share->services[i].transform);
     for (size_t i = 0; streams && i < share->stream_count; i++)

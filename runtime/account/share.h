@@ -29,6 +29,7 @@ struct stamped_subjects {
 };
 
 struct account;
+struct subject_set;
 struct account_config;
 struct transform;
 
@@ -125,9 +126,10 @@ struct share {
     struct account *account;
     slice name;
     struct account_mappings *mappings; /* NULL: none */
-    struct stamped_subjects stamped;
-    slice trace_dest;   /* of messages with W3C trace headers; empty: they are not traced */
-    int trace_sampling; /* percent */
+    struct subject_set *stamped;       /* NULL if the account stamps no subject */
+    bool stamps_any_case;              /* The set is in lower case, and matches subjects in any case. */
+    slice trace_dest;                  /* of messages with W3C trace headers; empty: they are not traced */
+    int trace_sampling;                /* percent */
     struct share_export *service_exports, *stream_exports;
     size_t service_export_count, stream_export_count;
     struct service_import *services;

@@ -5,6 +5,8 @@
 #include "account/name_index_private.h"
 #include "account/share.h"
 #include "base/arena.h"
+#include "base/letter_case.h"
+#include "interest/subject_set.h"
 #include "base/duration.h"
 #include "base/must.h"
 #include "base/name_escape.h"
@@ -507,16 +509,26 @@ static void import_system(struct builder *b, struct share *s, const struct accou
 
 /* ---- building the table ---- */
 
+static void compile_stamped(struct builder *b, struct share *s, const struct stamped_subjects *list)
+{
+    s->stamped = list->count > 0 ? subject_set_new() : NULL;
+    s->stamps_any_case = list->ignores_case;
+    for (size_t i = 0; i < list->count; i++) {
+        const slice pattern = arena_copy(b->arena, list->subjects[i]);
+        if (list->ignores_case)
+            text_to_lower((uint8_t *)(uintptr_t)pattern.ptr, pattern.len);
+        /* The set refuses only what no subscription could name. Such subjects still lose a forged stamp. */
+        (void)subject_set_add(s->stamped, pattern, SLICE_EMPTY);
+    }
+}
+
 static bool allocate_share(struct builder *b, struct share *s, const struct account_config *c)
 {
     size_t services = b->cfg->services && slice_eq(c->name, b->cfg->system) ? SYSTEM_EXPORTS : 0;
     for (size_t i = 0; i < c->export_count; i++)
         services += c->exports[i].service;
     s->name = arena_copy(b->arena, c->name);
-    slice *stamped = c->stamped.count == 0 ? NULL : arena_array(b->arena, c->stamped.count, sizeof *stamped);
-    for (size_t i = 0; stamped != NULL && i < c->stamped.count; i++)
-        stamped[i] = arena_copy(b->arena, c->stamped.subjects[i]);
-    s->stamped = (struct stamped_subjects){stamped, c->stamped.count, c->stamped.ignores_case};
+    compile_stamped(b, s, &c->stamped);
     s->trace_dest = arena_copy(b->arena, c->trace_dest);
     s->trace_sampling = c->trace_sampling;
     s->service_exports = arena_array(b->arena, services, sizeof *s->service_exports);

@@ -1,9 +1,11 @@
 #include "delivery/stamp.h"
 
-#include "codec/bytes.h"
+#include "base/letter_case.h"
+#include "base/must.h"
 #include "delivery/api_guard.h"
 #include "delivery/mqtt_forward.h"
 #include "account/reply_prefix.h"
+#include "interest/subject_set.h"
 
 #include <midge/headers.h>
 #include <midge/subject.h>
@@ -18,18 +20,15 @@ static bool is_inbox(slice subject)
            slice_starts(subject, SLICE_LIT("$JS.")) || slice_starts(subject, SLICE_LIT("$JSC."));
 }
 
-static bool matches_folded(slice pattern, slice subject)
+static bool matches_any_case(const struct subject_set *set, slice subject)
 {
-    slice wanted, token;
-    while (codec_subject_token(&pattern, &wanted)) {
-        if (!codec_subject_token(&subject, &token))
-            return false;
-        if (slice_eq_str(wanted, ">"))
-            return true;
-        if (!slice_eq_str(wanted, "*") && !bytes_equal_folded(wanted, token))
-            return false;
-    }
-    return !codec_subject_token(&subject, &token);
+    uint8_t room[256], *lower = subject.len <= sizeof room ? room : must_malloc(subject.len);
+    memcpy(lower, subject.ptr, subject.len);
+    text_to_lower(lower, subject.len);
+    const bool matches = subject_set_ask(set, slice_make(lower, subject.len), SLICE_EMPTY).plain;
+    if (lower != room)
+        free(lower);
+    return matches;
 }
 
 bool stamp_is_chosen(const struct share *s, slice subject)
@@ -40,13 +39,8 @@ bool stamp_is_chosen(const struct share *s, slice subject)
         slice_starts(subject, SLICE_LIT("$SYS.")) || slice_starts(subject, SLICE_LIT("$MQTT.")) ||
         slice_starts(subject, SLICE_LIT("$NRG.")))
         return false;
-    for (size_t i = 0; i < s->stamped.count; i++) {
-        const slice pattern = s->stamped.subjects[i];
-        if (s->stamped.ignores_case ? matches_folded(pattern, subject)
-                                    : codec_subject_matches(pattern, subject))
-            return true;
-    }
-    return false;
+    return s->stamps_any_case ? matches_any_case(s->stamped, subject)
+                              : subject_set_ask(s->stamped, subject, SLICE_EMPTY).plain;
 }
 
 /* ---- messages ---- */

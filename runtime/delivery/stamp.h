@@ -16,7 +16,7 @@
 
 static inline bool stamp_is_on(const struct share *s)
 {
-    return s != NULL && s->stamped.count > 0;
+    return s != NULL && s->stamped != NULL;
 }
 
 /* Returns whether the account stamps the subject. It never stamps inboxes and the servers' own subjects. */
