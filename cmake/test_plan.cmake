@@ -19,7 +19,7 @@ set(MIDGE_SOAK_TESTS
     "scenarios_(1loop|go|real_timers)" "matrix_sample" "fabric_(midge|go)_first" "with_go_.*" "whole_.*" "allocations_.*"
     "test_(consumer_go|config_parity|monitor_parity|raft_interop|raft_process)" "test_full_size_formats"
     "differential_(client_lines|json_texts|permissions)"
-    "client_js_(faults|faults_large|replace|rolling|monitoring|dashboard|console_(full|cluster|firefox)|system_replies|oidc_jose_long|oidc_rules_long)" "client_browser"
+    "client_js_(faults|faults_large|replace|rolling|http_senders|monitoring|dashboard|console_(full|cluster|firefox)|system_replies|oidc_jose_long|oidc_rules_long)" "client_browser"
     "client_tier_(garage|archive|subjects|cluster_.*)"
     "deb" "dist" "image" "install_from_git" "portable" "codec_alone" "readme_builds")
 

@@ -9,11 +9,12 @@
 
 #include <midge/headers.h>
 
-#define CONFIG                                                                                               \
-    "listen: \"10.0.0.1:4222\"\nmax_payload: 2000\nstamp_publisher: \"a.>\"\n"                               \
-    "jetstream { store_dir: \"/data\", max_mem: 1M, max_file: 1M }\n"                                        \
-    "websocket { listen: \"10.0.0.1:8080\", no_tls: true, http_publish: true, http_publish_headers: [X] }\n" \
-    "authorization { users: [{user: s, password: s, permissions { publish: \"$JS.>\" }},"                    \
+#define CONFIG                                                                            \
+    "listen: \"10.0.0.1:4222\"\nmax_payload: 2000\nstamp_publisher: \"a.>\"\n"            \
+    "jetstream { store_dir: \"/data\", max_mem: 1M, max_file: 1M }\n"                     \
+    "websocket { listen: \"10.0.0.1:8080\", no_tls: true, http_publish: true\n"           \
+    "http_publish_headers: [X, Y-], http_publish_id_headers: [D] }\n"                     \
+    "authorization { users: [{user: s, password: s, permissions { publish: \"$JS.>\" }}," \
     "{user: u, password: p, permissions { publish: \"a.>\" }}] }"
 #define SECOND INT64_C(1000000000)
 
@@ -26,6 +27,7 @@ static void check_message(const struct sim_msg *m)
     fuzz_check(codec_headers_get(rest, SLICE_LIT(STAMP_HEADER), &value) && slice_eq_str(value, "u"));
     while (codec_headers_next(&parser, &rest, &e) == CODEC_EVENT)
         fuzz_check(e.kind != CODEC_HEADERS_FIELD || slice_eq_str(e.name, "X") ||
+                   slice_starts(e.name, SLICE_LIT("Y-")) || slice_starts(e.name, SLICE_LIT("ce-")) ||
                    slice_eq_str(e.name, "Content-Type") || slice_eq_str(e.name, "Nats-Msg-Id") ||
                    slice_eq_str(e.name, STAMP_HEADER));
 }

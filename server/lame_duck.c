@@ -27,12 +27,13 @@ static void tell_clients(struct net_loop *l, void *ctx)
 /* One round of closing: each loop takes its share of the connections to close now. */
 struct close_round {
     _Atomic int64_t left;
+    bool is_overdue; /* The duration is over, so open HTTP requests are cut off. */
 };
 
 static bool close_one(struct client *c, void *ctx)
 {
     struct close_round *r = ctx;
-    if (client_flush_backlog(c))
+    if (client_flush_backlog(c) || (!r->is_overdue && client_has_open_request(c)))
         return true;
     if (!client_is_retiring(c) && atomic_fetch_sub(&r->left, 1) <= 0)
         return false;
@@ -72,6 +73,7 @@ static void on_step(void *ctx)
     }
     struct close_round *r = must_malloc(sizeof *r);
     atomic_init(&r->left, d->per_close);
+    r->is_overdue = first_loop(d)->now >= d->deadline;
     net_gather(d->host->loops, close_some, round_done, r);
     schedule(d);
 }
@@ -97,7 +99,8 @@ void lame_duck_start(struct lame_duck *d)
     if (d->started)
         return;
     d->started = true;
-    if (ledger_used(&d->host->connections) <= 0) {
+    d->deadline = first_loop(d)->now + d->duration;
+    if (ledger_used(&d->host->connections) <= 0 && !d->takes_posts) {
         d->done(d->ctx);
         return;
     }

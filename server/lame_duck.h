@@ -10,10 +10,14 @@
 struct lame_duck {
     struct client_host *host;
     int64_t duration, grace; /* ns */
+    /* An HTTP sender counts as a connection only after its request's head, so the grace period passes even
+     * without connections. */
+    bool takes_posts;
     void (*done)(void *ctx); /* on the first loop: everybody is gone, shut down */
     void *ctx;
     /* private */
     struct net_timer timer;
+    int64_t deadline;  /* the end of the duration */
     int64_t interval;  /* between two closes, at most */
     int64_t per_close; /* connections closed at once */
     bool started;

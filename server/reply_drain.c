@@ -17,7 +17,7 @@ static void finish(struct reply_drain *d)
 static bool retire(struct client *c, void *ctx)
 {
     struct reply_drain *d = ctx;
-    if (client_retire(c))
+    if (client_retire(c) || client_has_open_request(c))
         atomic_store(&d->expected, true);
     return true;
 }

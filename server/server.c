@@ -189,7 +189,7 @@ static void run_lame_duck(struct net_task *task, struct net_loop *l)
     struct server *s = CONTAINER_OF(task, struct control_task, task)->server;
     (void)l;
     net_listener_close(s->listener);
-    websocket_server_close(s->websocket);
+    websocket_server_drain(s->websocket);
     mqtt_server_pause(s->mqtt);
     /* Scripts wait for this line, so it must already be true. */
     log_inf(server_log(s), "Entering lame duck mode, stop accepting new clients");
@@ -201,6 +201,7 @@ static void run_lame_duck(struct net_task *task, struct net_loop *l)
     s->duck.host = &s->host;
     s->duck.duration = s->options->lame_duck_duration_ns;
     s->duck.grace = s->options->lame_duck_grace_ns;
+    s->duck.takes_posts = s->options->websocket.http_publish;
     s->duck.done = drain_and_finish;
     s->duck.ctx = s;
     lame_duck_start(&s->duck);

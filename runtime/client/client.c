@@ -128,6 +128,8 @@ static void on_down(struct net_conn *conn, enum net_down why, int err)
     struct client *c = client_of(conn);
     switch (why) {
     case NET_DOWN_EOF:
+        if (c->speech != NULL && c->speech->outlasts_input != NULL && c->speech->outlasts_input(c))
+            break;
         if (c->stage == STAGE_TLS_SNIFF)
             client_end_sniff(c);
         else if (c->stage == STAGE_PROXY)

@@ -121,6 +121,7 @@ void client_login(struct client *c, const struct codec_connect *said)
     keep_credentials(c, *said);
     c->connected = true;
     apply_options(c);
-    client_extend_label(c);
+    if (c->kind != CLIENT_HTTP) /* Its label names the account, which the login has yet to find. */
+        client_extend_label(c);
     client_authenticate(c, true);
 }

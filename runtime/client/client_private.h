@@ -113,8 +113,6 @@ void client_send_info(struct client *c, enum client_info_kind kind);
 /* Copies them into a block of their own, in place of the ones before. */
 void client_keep_options(struct client *c, const struct codec_connect *o);
 void client_connect(struct client *c, slice json);
-/* client_label.c */
-void client_extend_label(struct client *c);
 /* client_auth.c: who is it */
 void client_authenticate(struct client *c, bool first_connect);
 bool client_gate(struct client *c, slice in); /* false: the bytes may not be parsed now */

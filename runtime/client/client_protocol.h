@@ -66,6 +66,11 @@ struct client_speech {
     /* Optional. The write deadline has passed, in which the socket took some bytes if `wrote`. Returns true
      * if the server itself has filled the socket, so that the client is no slow consumer. */
     bool (*is_paced)(struct client *c, bool wrote);
+    /* Optional. The peer will send no more. Returns true if it still waits for a response, and the protocol
+     * has therefore parked the connection and will close it. */
+    bool (*outlasts_input)(struct client *c);
+    /* Optional. Returns whether a request has begun and has not got its response. */
+    bool (*has_open_request)(const struct client *c);
     /* The client is about to be closed. Output that this callback writes is still sent. */
     void (*last_words)(struct client *c, enum close_reason why);
     /* The client is closing, but is still bound to its account. */
@@ -201,6 +206,8 @@ void client_begin_direct(struct client *c);
 /* A duration as Go's logs write it; returns buf. */
 const char *client_duration(int64_t ns, char buf[CODEC_DURATION_TEXT]);
 
+/* Adds the client's name and its login to its label. A client's label is extended only once. */
+void client_extend_label(struct client *c);
 void client_make_nonce(struct client *c);
 /* Returns the options of the client's last CONNECT, or the defaults if it has sent none. */
 struct codec_connect client_options_so_far(const struct client *c);

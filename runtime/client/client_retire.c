@@ -40,6 +40,11 @@ bool client_is_retiring(const struct client *c)
     return c->retired_at != 0;
 }
 
+bool client_has_open_request(const struct client *c)
+{
+    return c->speech != NULL && c->speech->has_open_request != NULL && c->speech->has_open_request(c);
+}
+
 static void close_now(void *ctx)
 {
     const struct last_request *r = ctx;

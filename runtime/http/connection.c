@@ -8,9 +8,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Longer than the 60 to 90 seconds after which proxies and libraries drop an idle connection, so that they
- * send no request into one that the server is closing. */
-#define IDLE_NS (120 * NS_PER_SECOND)
+/* Longer than the 600 seconds after which load balancers drop an idle connection, so that they send no
+ * request into one that the server is closing. */
+#define IDLE_NS  (660 * NS_PER_SECOND)
+#define PROBE_NS (NS_PER_SECOND / 2)
 /* A connection keeps the buffer of a message up to this size for the next one. */
 #define KEPT_BYTES 4096
 
@@ -43,19 +44,24 @@ static void begin_request(struct client *c)
     set_deadline(c, timeout > 0 ? timeout : WEBSOCKET_UPGRADE_TIMEOUT_NS);
 }
 
-/* After an incomplete request, the start of the next one is unknown. */
-static bool must_close(const struct http *h)
+/* After an incomplete request, the start of the next one is unknown. A server that is about to stop sends the
+ * sender elsewhere while no request is in flight. */
+static bool must_close(const struct client *c)
 {
-    return h->phase != HTTP_WAITING || !h->request.keeps_alive;
+    const struct http *h = http_of(c);
+    return h->phase != HTTP_WAITING || !h->request.keeps_alive || client_is_retiring(c) ||
+           atomic_load(&c->host->lame_duck);
 }
 
 static void end_request(struct client *c, bool closes)
 {
     struct http *h = http_of(c);
-    h->has_unread_body = h->phase != HTTP_WAITING;
+    const bool is_complete = h->phase == HTTP_WAITING;
+    net_disarm(c->conn.loop, &h->probe);
+    h->has_unread_input = !is_complete || (closes && h->has_parked);
     h->phase = HTTP_IDLE;
     if (closes) {
-        client_close(c, h->has_unread_body ? CLOSE_PROTOCOL : CLOSE_CLIENT);
+        client_close(c, is_complete ? CLOSE_CLIENT : CLOSE_PROTOCOL);
         return;
     }
     if (h->message.cap > KEPT_BYTES) {
@@ -71,7 +77,7 @@ static void end_request(struct client *c, bool closes)
 
 void http_answer(struct client *c, struct http_response r)
 {
-    r.closes |= must_close(http_of(c));
+    r.closes |= must_close(c);
     http_write_response(c, &r);
     end_request(c, r.closes);
 }
@@ -83,10 +89,44 @@ void http_refuse(struct client *c, struct http_response r, const char *format, .
     va_start(args, format);
     vsnprintf(cause, sizeof cause, format, args);
     va_end(args);
-    r.closes |= must_close(http_of(c));
+    r.closes |= must_close(c);
     client_log(c, LOG_DBG, "HTTP request failed with %d: %s", r.status, cause);
     http_write_error(c, r, cause);
     end_request(c, r.closes);
+}
+
+/* ---- senders that may have gone ---- */
+
+/* A sender that has closed its socket looks like one that has only shut its side down, and a parked
+ * connection sees no reset. Only a write tells them apart, so the response begins early, byte by byte. */
+static void on_probe(void *client)
+{
+    struct client *c = client;
+    if (c->conn.write_error != 0)
+        client_close(c, CLOSE_WRITE);
+    else if (http_write_probe(c))
+        net_arm(c->conn.loop, &http_of(c)->probe, c->conn.loop->now + PROBE_NS, on_probe, c);
+}
+
+static void park_until_response(struct client *c)
+{
+    struct http *h = http_of(c);
+    if (h->has_parked)
+        return;
+    h->has_parked = true;
+    net_conn_park(&c->conn);
+    net_arm(c->conn.loop, &h->probe, c->conn.loop->now + PROBE_NS, on_probe, c);
+}
+
+/* A request that still waits for its rate limit ends with its sender. */
+static bool outlasts_input(struct client *c)
+{
+    struct http *h = http_of(c);
+    if (h->phase != HTTP_WAITING || !h->was_charged)
+        return false;
+    h->request.keeps_alive = false;
+    park_until_response(c);
+    return true;
 }
 
 /* ---- reading ---- */
@@ -148,7 +188,7 @@ static void read_head(struct client *c, slice *in)
         return;
     const struct http_rules rules = {&config_of(c)->s, c->conn.tls != NULL,
                                      client_settings(c->host)->max_control_line};
-    const struct http_request *r = &h->request;
+    struct http_request *r = &h->request;
     h->message.len = 0;
     h->request = http_request_read(&h->parser, slice_first(*in, len), &rules, &h->message);
     if (!r->is_post || (h->authorization != NULL && !has_same_credentials(h, r->authorization)))
@@ -157,7 +197,12 @@ static void read_head(struct client *c, slice *in)
         http_refuse(c, (struct http_response){.status = r->refusal}, "%s", r->cause);
     else if (h->authorization == NULL && has_room(c, 0))
         log_in(c, r->authorization);
-    if (c->conn.closing || c->conn.parked > 0 || !has_room(c, r->length))
+    if (c->conn.closing || c->conn.parked > 0)
+        return;
+    http_headers_end(&r->headers, client_account(c)->name,
+                     c->stamp != NULL ? slice_str(c->stamp) : SLICE_EMPTY, r->subject_len, &h->message);
+    r->hdr_len = h->message.len - r->subject_len;
+    if (!has_room(c, r->length))
         return;
     *in = slice_from(*in, len);
     h->phase = HTTP_BODY;
@@ -187,10 +232,19 @@ static void read_body(struct client *c, slice *in)
     }
 }
 
+/* Some senders end a body with a spare line break, which begins no request (RFC 9112, section 2.2). */
+static slice skip_line_breaks(const struct http *h, slice in)
+{
+    while (h->phase != HTTP_HEAD && h->phase != HTTP_BODY && in.len > 0 &&
+           (in.ptr[0] == '\r' || in.ptr[0] == '\n'))
+        in = slice_from(in, 1);
+    return in;
+}
+
 static size_t on_bytes(struct client *c, slice all)
 {
     struct http *h = http_of(c);
-    slice in = all;
+    slice in = skip_line_breaks(h, all);
     delivery_begin_read(client_delivery(c));
     while (in.len > 0 && h->phase != HTTP_WAITING && !c->conn.closing && c->conn.parked == 0 &&
            !delivery_yields(client_delivery(c), &c->conn, in)) {
@@ -202,16 +256,25 @@ static size_t on_bytes(struct client *c, slice all)
             read_body(c, &in);
         if (h->phase == HTTP_HEAD || h->phase == HTTP_BODY)
             break;
+        in = skip_line_breaks(h, in);
     }
-    /* Parking costs two system calls, so it is left to senders that pipeline or may shut their side down. */
-    if (h->phase == HTTP_WAITING && !h->has_parked && (in.len > 0 || !h->request.keeps_alive)) {
-        h->has_parked = true;
-        net_conn_park(&c->conn);
-    }
+    if (h->phase == HTTP_WAITING && in.len > 0)
+        park_until_response(c);
     return all.len - in.len;
 }
 
 /* ---- the client's life ---- */
+
+static void on_login(struct client *c)
+{
+    if (c->first_label == NULL)
+        client_extend_label(c);
+}
+
+static bool has_open_request(const struct client *c)
+{
+    return http_of(c)->phase != HTTP_IDLE;
+}
 
 static void on_error(struct client *c, slice text)
 {
@@ -247,16 +310,17 @@ static void last_words(struct client *c, enum close_reason why)
     struct http *h = http_of(c);
     const int status = h->phase == HTTP_IDLE ? 0 : status_of_close(why);
     net_disarm(c->conn.loop, &h->timer);
+    net_disarm(c->conn.loop, &h->probe);
     if (status != 0) {
         /* A message that waits may have been published, so its sender must try again. */
         const struct http_response r = {.status = h->phase == HTTP_WAITING ? 503 : status, .closes = true};
         http_write_error(c, r, h->error[0] != '\0' ? h->error : close_reason_text(why));
-        h->has_unread_body = h->phase != HTTP_WAITING;
+        h->has_unread_input = h->phase != HTTP_WAITING;
     }
     h->phase = HTTP_IDLE;
     if (h->unread.len > 0)
         websocket_take_back(h->listener, &c->conn, h->unread);
-    else if (h->has_unread_body)
+    else if (h->has_unread_input)
         websocket_drain(h->listener, &c->conn);
 }
 
@@ -278,7 +342,10 @@ void http_accept(struct client_host *host, const struct websocket_upgrade_host *
                  struct websocket_upgrade *d, const struct websocket_request *r)
 {
     static const struct client_speech speech = {.bytes = on_bytes,
+                                                .let_in = on_login,
                                                 .error = on_error,
+                                                .outlasts_input = outlasts_input,
+                                                .has_open_request = has_open_request,
                                                 .last_words = last_words,
                                                 .leaving = on_leaving,
                                                 .free = on_free};
@@ -296,5 +363,7 @@ void http_accept(struct client_host *host, const struct websocket_upgrade_host *
     /* Mappings and imports beyond this server must not turn the message into a call of the API. */
     c->origin.unrequested = true;
     begin_request(c);
+    if (r->is_late)
+        set_deadline(c, 0);
     client_begin_upgraded(c);
 }

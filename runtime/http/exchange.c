@@ -72,6 +72,14 @@ static bool knows_all_streams(const struct client *c)
            atomic_load(host->catalog_is_current);
 }
 
+/* Returns the time until which a message waits for a stream that this server does not know. A member without
+ * a meta leader, as after its start, may still learn of one. */
+static int64_t unknown_stream_deadline(const struct client *c)
+{
+    const atomic_bool *is_current = c->host->delivery->catalog_is_current;
+    return is_current != NULL && !atomic_load(is_current) ? INT64_MAX : http_of(c)->began + SPREAD_NS;
+}
+
 /* Arranges another attempt, unless that would be after `until`. Nobody has got the message so far. */
 static bool retries(struct client *c, int64_t until)
 {
@@ -102,7 +110,7 @@ static void on_no_responders(struct client *c, bool may_repeat)
     else if (h->has_stream && !(may_repeat && retries(c, INT64_MAX)))
         http_refuse(c, unavailable, "the stream for \"%.*s\" has no leader, or is offline",
                     LOG_SLICE(subject_of(h)));
-    else if (!h->has_stream && !(may_repeat && retries(c, h->began + SPREAD_NS)))
+    else if (!h->has_stream && !(may_repeat && retries(c, unknown_stream_deadline(c))))
         http_refuse(
             c, unavailable,
             "no stream takes the subject \"%.*s\" now; one may be offline, or on a server that is away",

@@ -30,12 +30,14 @@ struct http {
     uint64_t number;          /* of the request, which is the last token of its reply subject */
     bool was_charged;         /* The request has passed the rate limit. */
     bool has_stream;          /* This server knows a stream that takes the subject. */
-    bool has_parked;          /* Later requests stay unread until the response. */
+    bool has_parked;          /* Later requests, or the end of the input, stay unread until the response. */
+    struct net_timer probe;   /* armed while a parked connection is tested for a sender that has gone */
+    size_t probed;            /* the bytes of the response that were sent ahead as probes */
     struct http_inbox *inbox; /* NULL until a request needs a reply */
     char *authorization;      /* what the client has logged in with; NULL before the login */
     size_t authorization_len;
     slice unread; /* While the client closes: the input with which the listener goes on. */
-    bool has_unread_body;
+    bool has_unread_input;
     char error[HTTP_CAUSE_MAX]; /* the text of the last -ERR that a NATS client would have got */
 };
 
@@ -52,6 +54,8 @@ struct http_response {
     bool closes;
 };
 void http_write_response(struct client *c, const struct http_response *);
+/* Sends the next of the bytes with which every response begins. Returns false if none is left. */
+bool http_write_probe(struct client *c);
 /* Writes {"error":{"code":STATUS,"description":CAUSE}} as the body of `r`. */
 void http_write_error(struct client *c, struct http_response r, const char *cause);
 

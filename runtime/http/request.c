@@ -5,7 +5,6 @@
 
 #include <midge/base64.h>
 #include <midge/duration.h>
-#include <midge/headers.h>
 #include <midge/subject.h>
 
 struct reading {
@@ -13,7 +12,7 @@ struct reading {
     const struct http_rules *rules;
     struct codec_out *message;
     slice host, origin;
-    bool has_block, has_authorization, has_id, has_type;
+    bool has_host, has_authorization;
 };
 
 /* Keeps the first refusal. */
@@ -28,15 +27,6 @@ static void refuse(struct reading *at, int status, const char *cause)
 static bool is(slice text, const char *word)
 {
     return bytes_equal_folded(text, slice_str(word));
-}
-
-bool http_is_plain_text(slice text)
-{
-    for (size_t i = 0; i < text.len; i++) {
-        if ((text.ptr[i] < ' ' && text.ptr[i] != '\t') || text.ptr[i] == 0x7f)
-            return false;
-    }
-    return true;
 }
 
 /* Returns the text before the first separator, and leaves the text after it in *rest. */
@@ -82,6 +72,8 @@ static void read_query(struct reading *at, slice query)
             if (codec_duration_read(value, &at->r.timeout, &unit) != CODEC_DURATION_OK ||
                 at->r.timeout <= 0 || at->r.timeout > HTTP_TIMEOUT_MAX_NS)
                 refuse(at, 400, "timeout must be a duration such as 500ms or 10s, and at most 60s");
+        } else if (slice_eq_str(name, "response") && slice_eq_str(value, "empty")) {
+            at->r.wants_no_body = true;
         } else if (!slice_eq_str(name, "mode")) {
             continue;
         } else if (slice_eq_str(value, "publish")) {
@@ -108,37 +100,6 @@ static void read_start(struct reading *at, const struct codec_http_start *start)
 
 /* ---- headers ---- */
 
-const char *http_header_objection(slice name)
-{
-    static const char *const credentials[] = {"Authorization", "Proxy-Authorization", "Cookie"};
-    static const char *const prefixes[] = {"Midge-", "Nmqtt-", "Nats-Trace-", "Nats-Request-Info"};
-    if (!codec_headers_name_is_valid(name) || memchr(name.ptr, ' ', name.len) != NULL)
-        return "is not the name of a header";
-    if (memchr(name.ptr, '*', name.len) != NULL)
-        return "has a wildcard, but each header must be named";
-    for (size_t i = 0; i < sizeof credentials / sizeof credentials[0]; i++) {
-        if (is(name, credentials[i]))
-            return "holds credentials";
-    }
-    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
-        if (is(slice_first(name, strlen(prefixes[i])), prefixes[i]))
-            return "is the server's own";
-    }
-    return NULL;
-}
-
-static void pass_header(struct reading *at, slice name, slice value)
-{
-    if (!http_is_plain_text(value) || !codec_headers_value_is_valid(value)) {
-        refuse(at, 400, "the value of a header has a control character");
-        return;
-    }
-    if (!at->has_block)
-        codec_headers_begin(at->message, 0, SLICE_EMPTY);
-    at->has_block = true;
-    codec_headers_field(at->message, name, value);
-}
-
 static void expect_once(struct reading *at, bool *has, const char *cause)
 {
     if (*has)
@@ -146,32 +107,13 @@ static void expect_once(struct reading *at, bool *has, const char *cause)
     *has = true;
 }
 
-static void read_id(struct reading *at, slice key)
-{
-    /* The IETF's draft makes the key a quoted string, and most senders leave the quotes out. */
-    if (key.len >= 2 && key.ptr[0] == '"' && key.ptr[key.len - 1] == '"')
-        key = slice_make(key.ptr + 1, key.len - 2);
-    expect_once(at, &at->has_id, "the request has more than one Idempotency-Key or Nats-Msg-Id");
-    if (key.len == 0)
-        refuse(at, 400, "the Idempotency-Key is empty");
-    pass_header(at, SLICE_LIT("Nats-Msg-Id"), key);
-}
-
-/* Returns the name as the configuration spells it, or an empty slice if it is not configured. */
-static slice configured_name(const struct websocket_settings *s, slice name)
-{
-    for (size_t i = 0; i < s->passed_header_count; i++) {
-        if (bytes_equal_folded(s->passed_headers[i], name))
-            return s->passed_headers[i];
-    }
-    return SLICE_EMPTY;
-}
-
 static void read_header(struct reading *at, const struct codec_http_header *h)
 {
-    const slice configured = configured_name(at->rules->listener, h->name);
-    if (h->id == CODEC_HTTP_HOST && at->host.len == 0)
+    int status;
+    if (h->id == CODEC_HTTP_HOST) {
+        expect_once(at, &at->has_host, "the request has more than one Host");
         at->host = h->value;
+    }
     if (h->id == CODEC_HTTP_ORIGIN && at->origin.len == 0)
         at->origin = h->value;
     if (is(h->name, "Expect"))
@@ -179,25 +121,20 @@ static void read_header(struct reading *at, const struct codec_http_header *h)
     if (h->id == CODEC_HTTP_AUTHORIZATION) {
         expect_once(at, &at->has_authorization, "the request has more than one Authorization");
         at->r.authorization = h->value;
-    } else if (h->id == CODEC_HTTP_CONTENT_TYPE) {
-        expect_once(at, &at->has_type, "the request has more than one Content-Type");
-        pass_header(at, SLICE_LIT("Content-Type"), h->value);
-    } else if (is(h->name, "Idempotency-Key") || is(configured, "Nats-Msg-Id")) {
-        read_id(at, h->value);
-    } else if (configured.len > 0) {
-        pass_header(at, configured, h->value);
-    } else if (is(h->name, "Content-Encoding") && !is(h->value, "identity")) {
-        refuse(at, 415, "the body is encoded, and Content-Encoding is not in websocket.http_publish_headers");
     }
+    const char *cause =
+        http_headers_read(&at->r.headers, at->rules->listener, h->name, h->value, at->message, &status);
+    if (cause != NULL)
+        refuse(at, status, cause);
 }
 
 static void read_end(struct reading *at, const struct codec_http_end *end)
 {
     const char *cause = websocket_check_sender(at->host, at->origin, at->rules->has_tls, at->rules->listener);
+    if (!at->has_host && !at->r.is_version_10)
+        refuse(at, 400, "the request has no Host");
     if (cause != NULL)
         refuse(at, 403, cause);
-    if (at->has_block)
-        codec_headers_end(at->message);
     at->r.keeps_alive = end->keep_alive;
     at->r.length = end->has_length ? end->length : 0;
 }
@@ -209,7 +146,6 @@ struct http_request http_request_read(struct codec_http *parser, slice head, con
         .r = {.is_post = true, .timeout = HTTP_TIMEOUT_NS}, .rules = rules, .message = message};
     struct codec_http_event e;
     enum codec_rc rc;
-    const size_t start = message->len;
     codec_http_init(parser, CODEC_HTTP_REQUESTS);
     while ((rc = codec_http_next(parser, &head, &e)) == CODEC_EVENT && e.kind != CODEC_HTTP_END) {
         if (e.kind == CODEC_HTTP_REQUEST)
@@ -221,7 +157,6 @@ struct http_request http_request_read(struct codec_http *parser, slice head, con
         read_end(&at, &e.end);
     else
         refuse(&at, 400, rc == CODEC_ERROR ? codec_http_error_text(e.error.kind) : "malformed HTTP request");
-    at.r.hdr_len = message->len - start - at.r.subject_len;
     return at.r;
 }
 

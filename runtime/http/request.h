@@ -4,7 +4,7 @@
 #ifndef HTTP_REQUEST_H
 #define HTTP_REQUEST_H
 
-#include "websocket/handshake.h"
+#include "http/headers.h"
 
 #include <midge/connect.h>
 #include <midge/http.h>
@@ -30,26 +30,24 @@ struct http_request {
     const char *cause; /* of the refusal; a static text */
     bool is_post;      /* Otherwise the request is the listener's, and no other member has a meaning. */
     bool expects_continue, keeps_alive, is_version_10;
+    bool wants_no_body; /* in the response to a success */
     enum http_mode mode;
     int64_t timeout;     /* ns for which the server waits for the PubAck or the reply */
     uint64_t length;     /* of the body; 0 if it is chunked */
     slice authorization; /* points into the head */
-    size_t subject_len, hdr_len;
+    struct http_headers headers;
+    size_t subject_len;
+    size_t hdr_len; /* The caller sets it after http_headers_end. */
 };
 
 /* Parses a complete head, after which `parser` can go on with the body. Appends the subject and then the
- * header block, which may be empty, to `message`. The caller checks `message` for a failed allocation. */
+ * headers to `message`; http_headers_end completes them after the login. The caller checks `message` for a
+ * failed allocation. */
 struct http_request http_request_read(struct codec_http *parser, slice head, const struct http_rules *,
                                       struct codec_out *message);
 
 /* Fills in the credentials from the value of an Authorization header, which may be empty. They point into
  * that value or into `room`, which has its size. Returns false if the value is neither Basic nor Bearer. */
 bool http_credentials_read(slice authorization, uint8_t *room, struct codec_connect *out);
-
-/* Returns NULL if a configuration may pass this request header on to messages, and otherwise the reason. */
-const char *http_header_objection(slice name);
-
-/* Returns whether the text has no control character other than a tab. */
-bool http_is_plain_text(slice text);
 
 #endif

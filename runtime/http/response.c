@@ -36,26 +36,41 @@ static const char *reason_phrase(int status)
     return "";
 }
 
+#define RESPONSE_START "HTTP/1.1 "
+
+bool http_write_probe(struct client *c)
+{
+    const slice next = slice_first(slice_from(SLICE_LIT(RESPONSE_START), http_of(c)->probed), 1);
+    if (next.len > 0)
+        net_conn_send(&c->conn, next);
+    http_of(c)->probed += next.len;
+    return next.len > 0;
+}
+
 void http_write_response(struct client *c, const struct http_response *r)
 {
     const struct http_request *request = &http_of(c)->request;
+    const bool is_empty = request->wants_no_body && r->status < 300;
     char head[512], date[TIME_TEXT_MAX], retry[48] = "";
     time_text_http(env_wall_ns(c->host->env), date);
     if (r->status == 429 || r->status == 503)
         snprintf(retry, sizeof retry, "Retry-After: %" PRId64 "\r\n", r->retry_ns / NS_PER_SECOND + 1);
     /* A reply is a service's text, which a browser must not run as a page of the console's origin. */
     const int n =
-        snprintf(head, sizeof head,
-                 "HTTP/1.1 %d %s\r\nDate: %s\r\nContent-Length: %zu\r\n%s%s%s%sContent-Type: ", r->status,
-                 reason_phrase(r->status), date, r->body.len, retry,
+        snprintf(head, sizeof head, RESPONSE_START "%d %s\r\nDate: %s\r\nContent-Length: %zu\r\n%s%s%s%s%s",
+                 r->status, reason_phrase(r->status), date, is_empty ? 0 : r->body.len, retry,
                  r->status == 401 ? "WWW-Authenticate: Basic realm=\"nats\", charset=\"UTF-8\"\r\n" : "",
                  r->closes                ? "Connection: close\r\n"
                  : request->is_version_10 ? "Connection: keep-alive\r\n"
                                           : "",
                  request->mode == HTTP_REQUEST
                      ? "X-Content-Type-Options: nosniff\r\nContent-Security-Policy: sandbox\r\n"
-                     : "");
-    net_conn_send(&c->conn, slice_make(head, (size_t)n));
+                     : "",
+                 is_empty ? "\r\n" : "Content-Type: ");
+    net_conn_send(&c->conn, slice_from(slice_make(head, (size_t)n), http_of(c)->probed));
+    http_of(c)->probed = 0;
+    if (is_empty)
+        return;
     net_conn_send(&c->conn, r->type.len > 0 ? r->type : SLICE_LIT("application/json"));
     net_conn_send(&c->conn, SLICE_LIT("\r\n\r\n"));
     if (r->body.len > 0)

@@ -59,11 +59,9 @@ static void pause_accepting(struct net_listener *s, int err)
     s->handler.trouble(err, s->sleep_ms, s->ctx);
 }
 
-static void on_acceptable(void *ctx)
+static void accept_some(struct net_listener *s, int most)
 {
-    struct net_listener *s = ctx;
-    net_enter(&s->group->loops[0]);
-    for (int i = 0; i < ACCEPT_BATCH && s->socket != NULL; i++) {
+    for (int i = 0; i < most && s->socket != NULL; i++) {
         struct env_pipe *pipe;
         int err = env_accept(s->socket, &pipe);
         if (err == -EAGAIN)
@@ -78,6 +76,18 @@ static void on_acceptable(void *ctx)
         net_post(&s->group->loops[s->next_loop], &h->task);
         s->next_loop = (s->next_loop + 1) % s->group->count;
     }
+}
+
+static void on_acceptable(void *ctx)
+{
+    struct net_listener *s = ctx;
+    net_enter(&s->group->loops[0]);
+    accept_some(s, ACCEPT_BATCH);
+}
+
+void net_listener_accept_waiting(struct net_listener *s)
+{
+    accept_some(s, BACKLOG);
 }
 
 struct net_listener *net_listener_new(struct net_loops *g, const struct net_listener_handler *h, void *ctx)

@@ -400,7 +400,8 @@ void websocket_validate(slice head, bool tls, const struct websocket_settings *s
     *out = (struct websocket_request){.status = 0};
     if (!read_head(head, s, &h))
         return;
-    out->keep_alive = h.keep_alive && !h.has_body;
+    /* A proxy would keep the connection for a POST, but handshake_timeout ends it unannounced. */
+    out->keep_alive = h.keep_alive && !h.has_body && !s->takes_posts;
     if (asks_for_file(&h, s)) {
         out->file = websocket_site_find(s->site, without_query(h.target));
         out->status = out->file != NULL ? 200 : 404;

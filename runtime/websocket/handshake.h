@@ -50,6 +50,8 @@ struct websocket_settings {
     bool takes_posts, refuses_upgrades;
     const slice *passed_headers; /* the headers of a POST that its message keeps */
     size_t passed_header_count;
+    const slice *id_headers; /* the headers of a POST that identify its event */
+    size_t id_header_count;
     bool verifies;    /* The listener demands a certificate, which a browser shows for any page. */
     bool on_loopback; /* Only this machine can reach the listener, and so can any page in its browser. */
 };
@@ -69,6 +71,7 @@ struct websocket_request {
     bool full_window;     /* confirm server_max_window_bits=15 */
     slice key;
     slice unread; /* for WEBSOCKET_POST: the head and all that has come after it */
+    bool is_late; /* for WEBSOCKET_POST: the head is incomplete, and its time is over */
     struct websocket_params params;
     slice forwarded; /* X-Forwarded-For if it is an IP address, otherwise empty */
     slice cookies[WEBSOCKET_COOKIES];

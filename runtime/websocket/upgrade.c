@@ -121,6 +121,22 @@ static void send_file(struct websocket_upgrade *d, const struct websocket_reques
         end(d, LINGER_NS);
 }
 
+static void open_request(struct websocket_upgrade *d, const struct websocket_request *r)
+{
+    d->host->open(d->host->ctx, d, r);
+    if (!d->conn.closing)
+        end(d, 0);
+}
+
+/* The HTTP client also gets a POST whose head is bad, so that a connection's first request has the same
+ * errors as its later ones. */
+static bool begins_post(const struct websocket_upgrade *d, slice in)
+{
+    const size_t blank = slice_starts(in, SLICE_LIT("\r\n")) ? 2 : slice_starts(in, SLICE_LIT("\n"));
+    return d->host->config(d->host->ctx)->s.takes_posts &&
+           slice_starts(slice_from(in, blank), SLICE_LIT("POST "));
+}
+
 static size_t on_bytes(struct net_conn *c, slice in)
 {
     struct websocket_upgrade *d = upgrade_of(c);
@@ -129,8 +145,9 @@ static size_t on_bytes(struct net_conn *c, slice in)
     const struct websocket_upgrade_config *config = d->host->config(d->host->ctx);
     size_t len = websocket_head_end(in, d->seen);
     struct websocket_request r;
+    const bool is_post = begins_post(d, in);
     d->seen = in.len;
-    if (len == 0 && !websocket_may_begin(slice_first(in, BEGIN_MAX))) {
+    if (len == 0 && !is_post && !websocket_may_begin(slice_first(in, BEGIN_MAX))) {
         refuse_malformed_http(d);
         return in.len;
     }
@@ -139,10 +156,12 @@ static size_t on_bytes(struct net_conn *c, slice in)
     d->seen = 0;
     if (len == 0 || len > WEBSOCKET_HEAD_MAX) {
         r = (struct websocket_request){.status = 400, .reason = "HTTP request is too long"};
-        refuse(d, &r);
-        return in.len;
+        len = in.len;
+    } else {
+        websocket_validate(slice_first(in, len), c->tls != NULL, &config->s, &r);
     }
-    websocket_validate(slice_first(in, len), c->tls != NULL, &config->s, &r);
+    if (is_post && r.status != 101)
+        r = (struct websocket_request){.status = 101, .path = WEBSOCKET_POST};
     if (r.status == 0) {
         refuse_malformed_http(d);
         return in.len;
@@ -161,9 +180,7 @@ static size_t on_bytes(struct net_conn *c, slice in)
         end(d, 0);
         return in.len;
     }
-    d->host->open(d->host->ctx, d, &r);
-    if (!c->closing)
-        end(d, 0);
+    open_request(d, &r);
     return in.len;
 }
 
@@ -218,7 +235,12 @@ static void on_timeout(void *ctx)
     struct websocket_upgrade *d = ctx;
     if (d->conn.tls != NULL && !net_tls_ready(d->conn.tls))
         log_failure(d, true, "i/o timeout");
-    end(d, 0);
+    const slice begun = slice_make(d->conn.spill, d->conn.spill_len);
+    if (begins_post(d, begun))
+        open_request(d,
+                     &(struct websocket_request){.path = WEBSOCKET_POST, .unread = begun, .is_late = true});
+    else
+        end(d, 0);
 }
 
 static void on_down(struct net_conn *c, enum net_down why, int err)

@@ -389,6 +389,7 @@ static void apply_loopback_listener(const struct flags *f, struct opt_websocket 
         .console = console != 0,
         .http_publish = publish != 0,
         .http_publish_headers = w->http_publish_headers,
+        .http_publish_id_headers = w->http_publish_id_headers,
         .flags_differ = console != 0 && publish != 0 && console != publish,
         .by_flag = true,
         .flag_conflict = w->l.port != 0,

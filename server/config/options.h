@@ -239,7 +239,7 @@ struct opt_websocket {
     bool console;
     slice console_url;
     bool http_publish;
-    struct opt_list http_publish_headers;
+    struct opt_list http_publish_headers, http_publish_id_headers;
     bool by_flag;       /* --console or --http_publish has made this listener */
     bool flag_conflict; /* Such a flag was given beside a configured listener. */
     bool flags_differ;  /* The two flags name different ports. */

@@ -670,6 +670,8 @@ static void compare_websocket(struct compare *c)
     fixed_text(c, "Websocket", a, b);
     compare_list(c, "websocket http_publish_headers", &c->a->websocket.http_publish_headers,
                  &c->b->websocket.http_publish_headers);
+    compare_list(c, "websocket http_publish_id_headers", &c->a->websocket.http_publish_id_headers,
+                 &c->b->websocket.http_publish_id_headers);
     if (!opt_same_secrets(&c->a->websocket.l, &c->b->websocket.l))
         fixed(c, "Websocket", SLICE_LIT("[REDACTED]"), SLICE_LIT("[REDACTED]"));
 }

@@ -2,7 +2,7 @@
 #include "server/config/options_listener_private.h"
 
 #include "base/duration.h"
-#include "http/request.h"
+#include "http/headers.h"
 #include "websocket/handshake.h"
 #include <strings.h>
 
@@ -72,7 +72,8 @@ static bool set_headers(struct opt_reader *r, void *into, const struct cfg_entry
     return true;
 }
 
-static bool set_http_publish_headers(struct opt_reader *r, void *into, const struct cfg_entry *e)
+static bool read_header_names(struct opt_reader *r, const struct cfg_entry *e, const char *key,
+                              const char *(*objection_to)(slice name), struct opt_list *out)
 {
     const struct cfg_list *list;
     if (!opt_list(r, e->value, &list))
@@ -81,12 +82,24 @@ static bool set_http_publish_headers(struct opt_reader *r, void *into, const str
     for (size_t i = 0; names != NULL && i < list->count; i++) {
         if (!opt_string(r, list->items[i], &names[i]))
             return false;
-        const char *objection = http_header_objection(names[i]);
+        const char *objection = objection_to(names[i]);
         if (objection != NULL)
-            opt_error(r, list->items[i], "http_publish_headers: %s %s", opt_quote(r, names[i]), objection);
+            opt_error(r, list->items[i], "%s: %s %s", key, opt_quote(r, names[i]), objection);
     }
-    of(into)->http_publish_headers = (struct opt_list){names, names != NULL ? list->count : 0};
+    *out = (struct opt_list){names, names != NULL ? list->count : 0};
     return names != NULL;
+}
+
+static bool set_http_publish_headers(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return read_header_names(r, e, "http_publish_headers", http_headers_objection_to_passing,
+                             &of(into)->http_publish_headers);
+}
+
+static bool set_http_publish_id_headers(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return read_header_names(r, e, "http_publish_id_headers", http_headers_objection_to_id,
+                             &of(into)->http_publish_id_headers);
 }
 
 #define OPT_OWNER struct opt_websocket
@@ -142,7 +155,12 @@ static const struct opt_key keys[] = {
     OPT_KEY("http_publish", OPT_FIELD(OPT_BOOL, http_publish), OPT_NONE, OPT_RESTART("Websocket"),
             "midge only. [Publish the body of each POST](http.md) on the subject in its path."),
     OPT_KEY("http_publish_headers", OPT_SET("list", set_http_publish_headers), OPT_NONE, OPT_LIVE,
-            "midge only. The headers of a POST that its message keeps, beside `Content-Type`."),
+            "midge only. The headers of a POST that its message keeps, beside `Content-Type` and a "
+            "CloudEvent's attributes. "
+            "An entry such as `\"X-GitHub-*\"` is a prefix."),
+    OPT_KEY(
+        "http_publish_id_headers", OPT_SET("list", set_http_publish_id_headers), OPT_NONE, OPT_LIVE,
+        "midge only. The headers that [identify an event](http.md#repeats), such as `X-GitHub-Delivery`."),
 };
 #undef OPT_OWNER
 const struct opt_block opt_websocket_block = {OPT_KEYS("websocket", keys), OPT_IN_OPTIONS(websocket),

@@ -76,6 +76,8 @@ struct websocket_upgrade_config *websocket_config_new(const struct options *o, s
         .refuses_upgrades = w->by_flag && !w->console,
         .passed_headers = w->http_publish_headers.items,
         .passed_header_count = w->http_publish_headers.count,
+        .id_headers = w->http_publish_id_headers.items,
+        .id_header_count = w->http_publish_id_headers.count,
         .verifies = w->l.tls != NULL && w->l.tls->verify,
         .on_loopback = websocket_is_loopback(w->l.host),
     };
@@ -222,6 +224,13 @@ int websocket_server_listen(struct websocket_server *s, const struct options *o)
 void websocket_server_leafs(struct websocket_server *s, struct leaf_nodes *leafs)
 {
     atomic_store(&s->leafs, leafs);
+}
+
+void websocket_server_drain(struct websocket_server *s)
+{
+    if (s->listener != NULL)
+        net_listener_accept_waiting(s->listener);
+    websocket_server_close(s);
 }
 
 void websocket_server_close(struct websocket_server *s)

@@ -1,7 +1,7 @@
-/* post-load NATS_PORT HTTP_PORT SECONDS: compares acknowledged publishes over NATS and over HTTP.
+/* post-load NATS_PORT HTTP_PORT SECONDS [BYTES]: compares acknowledged publishes over NATS and over HTTP.
  *
  * A stream of the server on 127.0.0.1 must take the subject "bench.post". Each protocol gets five turns of
- * that length, in which 64 kept connections each have one message of 128 bytes in flight. */
+ * that length, in which 64 kept connections each have one message of BYTES (128) in flight. */
 #include <arpa/inet.h>
 #include <err.h>
 #include <poll.h>
@@ -11,10 +11,12 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { CONNECTIONS = 64, SIZE = 128, TURNS = 5 };
+enum { CONNECTIONS = 64, BYTES_MAX = 65536, TURNS = 5 };
+
+static int size = 128;
 
 struct sender {
-    char request[512], in[4096];
+    char request[BYTES_MAX + 512], in[4096];
     size_t len;
 };
 
@@ -67,12 +69,12 @@ static double rate(bool is_http, const char *port, double seconds)
         s->len = 0;
         if (is_http) {
             snprintf(s->request, sizeof s->request,
-                     "POST /bench.post HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: %d\r\n\r\n%0*d", SIZE,
-                     SIZE, 0);
+                     "POST /bench.post HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: %d\r\n\r\n%0*d", size,
+                     size, 0);
         } else {
             snprintf(s->request, sizeof s->request, "CONNECT {\"verbose\":false}\r\nSUB _INBOX.%d 1\r\n", i);
             put(fds[i].fd, s->request);
-            snprintf(s->request, sizeof s->request, "PUB bench.post _INBOX.%d %d\r\n%0*d\r\n", i, SIZE, SIZE,
+            snprintf(s->request, sizeof s->request, "PUB bench.post _INBOX.%d %d\r\n%0*d\r\n", i, size, size,
                      0);
         }
         put(fds[i].fd, s->request);
@@ -102,8 +104,10 @@ static double rate(bool is_http, const char *port, double seconds)
 int main(int argc, char **argv)
 {
     double sums[2] = {};
-    if (argc != 4)
-        errx(2, "usage: post-load NATS_PORT HTTP_PORT SECONDS");
+    if (argc == 5)
+        size = (int)strtol(argv[4], NULL, 10);
+    if (argc < 4 || argc > 5 || size < 1 || size > BYTES_MAX)
+        errx(2, "usage: post-load NATS_PORT HTTP_PORT SECONDS [BYTES], with at most %d bytes", BYTES_MAX);
     for (int turn = 0; turn < 2 * TURNS; turn++)
         sums[turn % 2] += rate(turn % 2 == 1, argv[1 + turn % 2], strtod(argv[3], NULL));
     printf("NATS %.0f/s, HTTP %.0f/s, which is %.0f %%\n", sums[0] / (double)TURNS, sums[1] / (double)TURNS,

@@ -1,5 +1,6 @@
 /* POST requests to simulated servers (docs/http.md). */
 #include "delivery/stamp_lines.h"
+#include "server/server.h"
 #include "sim/cluster_rig.h"
 #include "sim/sim_conn.h"
 #include "sim/sim_disk.h"
@@ -67,6 +68,22 @@ static const char *published(void)
     return text;
 }
 
+/* Like published, but without the 24 characters of the ID that stand for the sender and the subject. */
+static const char *published_without_scope(void)
+{
+    const char *text = published(), *id = strstr(text, "Nats-Msg-Id: ");
+    const int before = id == NULL ? 0 : (int)(id - text) + (int)strlen("Nats-Msg-Id: ");
+    return id == NULL || strlen(text + before) < 24
+               ? text
+               : token_format("%.*s%s", before, text, text + before + 24);
+}
+
+static bool is_new(const char *target, const char *headers)
+{
+    CU_ASSERT_EQUAL(post(target, headers, "x"), 200);
+    return !says("duplicate");
+}
+
 static void test_the_response_is_the_puback(void)
 {
     begin(LISTEN JETSTREAM HTTP("http_publish_headers: [X-Event]") USERS("", ""));
@@ -76,12 +93,172 @@ static void test_the_response_is_the_puback(void)
     CU_ASSERT_EQUAL(post("/s.%C3%A4?utm=1", headers, "one"), 200);
     CU_ASSERT(says("\r\n\r\n{\"stream\":\"S\",\"seq\":1}"));
     CU_ASSERT_STRING_EQUAL(
-        published(),
-        "s.\xc3\xa4 NATS/1.0\r\nNats-Msg-Id: k1\r\nContent-Type: a/b\r\nX-Event: push\r\n\r\none");
-    CU_ASSERT_EQUAL(post("/s.a", AS_U "Idempotency-Key: k1\r\n", "again"), 200);
+        published_without_scope(),
+        "s.\xc3\xa4 NATS/1.0\r\nContent-Type: a/b\r\nX-Event: push\r\nNats-Msg-Id: :k1\r\n\r\none");
+    CU_ASSERT_EQUAL(post("/s.%c3%a4", AS_U "Idempotency-Key: k1\r\n", "again"), 200);
     CU_ASSERT(says("\"seq\":1") && says("\"duplicate\":") && says("true"));
     CU_ASSERT_EQUAL(post("/s.a", AS_U, ""), 200);
     CU_ASSERT(says("\"seq\":2"));
+    finish();
+}
+
+static void test_a_key_belongs_to_one_sender_and_subject(void)
+{
+#define IMPORTER(name, password)                            \
+    name " { users: [{user: u" name ", password: " password \
+         "}], imports: [{service: {account: A, subject: s.a}}] }\n"
+#define ACCOUNTS(password)                                                                    \
+    LISTEN JETSTREAM HTTP("") "accounts { A { jetstream: on, exports: [{service: s.a}]\n"     \
+                              "users: [{user: s, password: s}, {user: u, password: " password \
+                              "}] }\n" IMPORTER("B", "p") "}"
+    begin(ACCOUNTS("p"));
+    CU_ASSERT(is_new("/s.a", AS_U "Idempotency-Key: 1001\r\n"));
+    CU_ASSERT(is_new("/s.a", AS_S "Idempotency-Key: 1001\r\n"));
+    CU_ASSERT(is_new("/s.b", AS_U "Idempotency-Key: 1001\r\n"));
+    CU_ASSERT(is_new("/s.a", "Authorization: Basic dUI6cA==\r\nIdempotency-Key: 1001\r\n"));
+    CU_ASSERT(is_new("/s.a", AS_U "Idempotency-Key: 1002\r\n"));
+    CU_ASSERT_FALSE(is_new("/s.a", AS_S "Idempotency-Key: 1001\r\n"));
+    CU_ASSERT(sim_server_reload(server, ACCOUNTS("q")));
+    CU_ASSERT_FALSE(is_new("/s.a", "Authorization: Basic dTpx\r\nIdempotency-Key: 1001\r\n"));
+    finish();
+}
+
+static void test_the_configuration_names_the_id_and_prefixes(void)
+{
+    begin(LISTEN JETSTREAM HTTP("http_publish_headers: [\"X-GitHub-*\", X-Hub-, Nats-Msg-Id]\n"
+                                "http_publish_id_headers: [X-GitHub-Delivery, Webhook-Id]") USERS("", ""));
+    CU_ASSERT(is_new("/s.a",
+                     AS_U "Webhook-Id: w\r\nx-github-DELIVERY: d\r\nX-Hub-Signature: s\r\nX-Other: o\r\n"
+                          "Idempotency-Key: 1\r\n"));
+    CU_ASSERT_STRING_EQUAL(
+        published_without_scope(),
+        "s.a NATS/1.0\r\nX-GitHub-delivery: d\r\nX-Hub-signature: s\r\nNats-Msg-Id: :d\r\n\r\nx");
+    CU_ASSERT_FALSE(is_new("/s.a", AS_U "Idempotency-Key: 2\r\nX-GitHub-Delivery: d\r\n"));
+    CU_ASSERT(is_new("/s.a", AS_U "Webhook-Id: w\r\n"));
+    CU_ASSERT_FALSE(is_new("/s.a", AS_U "Webhook-Id: w\r\n"));
+    while (*published() != '\0') {
+    }
+    CU_ASSERT(is_new("/s.a", AS_U "Nats-Msg-Id: own\r\nWebhook-Id: w\r\n"));
+    CU_ASSERT_STRING_EQUAL(published(), "s.a NATS/1.0\r\nNats-Msg-Id: own\r\n\r\nx");
+    static const char *const unclear[] = {"Webhook-Id: 1\r\nWebhook-Id: 2",
+                                          "Webhook-Id:", "Idempotency-Key: \"\"",
+                                          "Nats-Msg-Id: 1\r\nNats-Msg-Id: 2", "ce-id: 1\r\nCe-Id: 2"};
+    for (size_t i = 0; i < COUNT(unclear); i++)
+        CU_ASSERT(post("/s.a", token_format(AS_U "%s\r\n", unclear[i]), "x") == 400 && says("identifies"));
+    finish();
+}
+
+static void test_a_cloud_event_keeps_its_attributes(void)
+{
+    begin(LISTEN JETSTREAM HTTP("") USERS("", ""));
+    CU_ASSERT_EQUAL(post("/s.a?response=empty", AS_U "Ce-Id: 7\r\nCe-Source: /a\r\nCE-TYPE: T\r\n", "x"),
+                    200);
+    CU_ASSERT(says("Content-Length: 0\r\n\r\n") && !says("Content-Type"));
+    CU_ASSERT_STRING_EQUAL(
+        published_without_scope(),
+        "s.a NATS/1.0\r\nce-id: 7\r\nce-source: /a\r\nce-type: T\r\nNats-Msg-Id: :7\r\n\r\nx");
+    CU_ASSERT_FALSE(is_new("/s.a", AS_U "ce-source: /a\r\nce-id: 7\r\n"));
+    CU_ASSERT(is_new("/s.a", AS_U "ce-source: /b\r\nce-id: 7\r\n"));
+    CU_ASSERT(is_new("/s.a", AS_U "ce-id: 7\r\n") && is_new("/s.a", AS_U "ce-id: 7\r\n"));
+    CU_ASSERT(post("/n.a?response=empty", AS_U, "x") == 404 && says("no stream"));
+    finish();
+}
+
+static void test_the_first_request_has_the_errors_of_later_ones(void)
+{
+    begin(LISTEN JETSTREAM HTTP("handshake_timeout: 3") USERS("", ""));
+    static const struct {
+        const char *rest;
+        int padding, status;
+    } requests[] = {{AS_U "\r\n", 0, 400},
+                    {AS_U "Host: a\r\nHost: a\r\n\r\n", 0, 400},
+                    {AS_U "Host: a\r\nContent-Length: five\r\n\r\n", 0, 400},
+                    {AS_U "Host: a\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\n0\r\n\r\n", 0, 400},
+                    {"X: ", 70000, 431},
+                    {"Host", 0, 408}};
+    for (size_t i = 0; i < 2 * COUNT(requests); i++) {
+        struct sim_client *c = sim_peer_new(server, SIM_HTTP_PORT);
+        if (i % 2 == 1) {
+            sim_http_send(c, "/nobody?mode=publish", AS_U, "");
+            CU_ASSERT_EQUAL(next_status(c), 202);
+        }
+        sim_client_send(c, "POST /s.a HTTP/1.1\r\n%s%*s", requests[i / 2].rest, requests[i / 2].padding, "");
+        CU_ASSERT(next_status(c) == requests[i / 2].status && says("{\"error\":{"));
+    }
+    CU_ASSERT_STRING_EQUAL(published(), "");
+    finish();
+}
+
+static void test_an_idle_connection_outlasts_a_load_balancer(void)
+{
+    begin(LISTEN JETSTREAM HTTP("") "ping_interval: \"1h\"\n" USERS("", ""));
+    struct sim_client *c = sim_peer_new(server, SIM_HTTP_PORT);
+    for (int i = 0; i < 2; i++) { /* The spare line break begins no request. */
+        sim_client_send(c, "POST /s.a HTTP/1.0\r\nConnection: keep-alive\r\n" AS_U "\r\n\r\n");
+        CU_ASSERT_EQUAL(next_status(c), 200);
+        sim_server_run(server, 610 * SECOND);
+    }
+    sim_client_send(c, "GET / HTTP/1.1\r\nHost: a\r\n\r\n");
+    CU_ASSERT(next_status(c) == 405 && says("Connection: close"));
+    finish();
+}
+
+static void test_a_sender_that_has_gone_frees_its_place(void)
+{
+    begin(LISTEN JETSTREAM HTTP("") "max_connections: 2\n" USERS("", ""));
+    static const char *const headers[] = {AS_U, AS_U "Connection: close\r\n"};
+    for (size_t i = 0; i < 2 * COUNT(headers); i++) {
+        struct sim_client *c = sim_peer_new(server, SIM_HTTP_PORT);
+        for (size_t pipelined = 0; pipelined <= i % 2; pipelined++)
+            sim_http_send(c, "/n.a?mode=request&timeout=60s", headers[i / 2], "");
+        CU_ASSERT_STRING_EQUAL(published(), "n.a ");
+        sim_client_close(c);
+        sim_server_run(server, 2 * SECOND);
+        CU_ASSERT_EQUAL(post("/nobody?mode=publish", AS_U, ""), 202);
+        sim_server_run(server, SECOND);
+    }
+    finish();
+}
+
+static void test_a_probed_sender_gets_a_whole_response(void)
+{
+    begin(LISTEN JETSTREAM HTTP("") USERS("", ""));
+    struct sim_client *c = sim_peer_new(server, SIM_HTTP_PORT);
+    static const char *const targets[] = {"/n.a?mode=request&timeout=2s", "/n.a?mode=request&timeout=9s",
+                                          "/s.a"};
+    for (size_t i = 0; i < COUNT(targets); i++)
+        sim_http_send(c, targets[i], AS_U, "");
+    CU_ASSERT(next_status(c) == 504 && slice_starts(slice_str(last.text), SLICE_LIT("HTTP/1.1 504 G")));
+    CU_ASSERT(next_status(c) == 504 && slice_starts(slice_str(last.text), SLICE_LIT("HTTP/1.1 504 G")));
+    CU_ASSERT(next_status(c) == 200 && slice_starts(slice_str(last.text), SLICE_LIT("HTTP/1.1 200 OK")));
+    finish();
+}
+
+static void test_lame_duck_mode_lets_requests_finish(void)
+{
+    start(LISTEN HTTP("") "lame_duck_grace_period: \"2s\"\nlame_duck_duration: \"30s\"");
+    struct sim_client *silent = sim_peer_new(server, SIM_HTTP_PORT),
+                      *slow = sim_peer_new(server, SIM_HTTP_PORT),
+                      *stalled = sim_peer_new(server, SIM_HTTP_PORT);
+    sim_server_run(server, SECOND);
+    server_lame_duck(sim_server_core(server));
+    sim_server_run(server, SECOND);
+    sim_http_send(silent, "/a?mode=publish", "", "");
+    CU_ASSERT(next_status(silent) == 202 && says("Connection: close"));
+    sim_client_send(slow, "POST /a?mode=publish HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\n");
+    sim_client_send(stalled, "POST /a?mode=publish HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\n");
+    sim_server_run(server, 20 * SECOND);
+    sim_client_send(slow, "x");
+    CU_ASSERT(next_status(slow) == 202 && says("Connection: close"));
+    CU_ASSERT(next_status(stalled) == 503 && says("Server Shutdown"));
+    end();
+}
+
+static void test_the_log_names_the_senders_account(void)
+{
+    begin(LISTEN JETSTREAM HTTP("") USERS("", "permissions { publish: s.a }"));
+    CU_ASSERT_EQUAL(post("/s.b", AS_U, ""), 403);
+    CU_ASSERT_EQUAL(in_log("\"A/user:u\" - Publish Violation"), 1);
     finish();
 }
 
@@ -229,7 +406,7 @@ static void test_chunks_and_continue(void)
     CU_ASSERT_EQUAL(next_status(c), 100);
     CU_ASSERT(next_status(c) == 413 && says("Connection: close"));
     c = sim_peer_new(server, SIM_HTTP_PORT);
-    sim_client_send(c, "POST /s.a HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n");
+    sim_client_send(c, "POST /s.a HTTP/1.1\r\nHost: m\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n");
     CU_ASSERT_EQUAL(next_status(c), 401);
     CU_ASSERT_STRING_EQUAL(published(), "");
     finish();
@@ -238,9 +415,9 @@ static void test_chunks_and_continue(void)
 static void test_slow_and_endless_requests_end(void)
 {
     begin(LISTEN JETSTREAM HTTP("handshake_timeout: 3") USERS("", ""));
-    static const char *const stalls[] = {"POST /s.a HTTP/1.1\r\nHost",
-                                         "POST /s.a HTTP/1.1\r\n" AS_U "Content-Length: 5\r\n\r\nab"};
-    static const char *const floods[] = {"POST /s.a HTTP/1.1\r\nX: ", "POST /s.a HTTP/1.1\r\n" AS_U
+    static const char *const stalls[] = {
+        "POST /s.a HTTP/1.1\r\nHost", "POST /s.a HTTP/1.1\r\nHost: m\r\n" AS_U "Content-Length: 5\r\n\r\nab"};
+    static const char *const floods[] = {"POST /s.a HTTP/1.1\r\nX: ", "POST /s.a HTTP/1.1\r\nHost: m\r\n" AS_U
                                                                       "Transfer-Encoding: chunked\r\n\r\n1;"};
     for (size_t i = 0; i < 4; i++) {
         struct sim_client *c = sim_peer_new(server, SIM_HTTP_PORT);
@@ -400,10 +577,14 @@ static void test_the_listener_publishes_only_if_it_is_told_to(void)
     start(LISTEN "websocket { listen: \"10.0.0.1:8080\", no_tls: true }");
     CU_ASSERT_EQUAL(post("/a?mode=publish", "", "x"), 405);
     end();
-    static const char *const names[] = {"authorization", "Cookie", "midge-publisher", "Nats-Trace-Dest",
-                                        "\"X-*\""};
-    for (size_t i = 0; i < COUNT(names); i++)
+    static const char *const names[] = {
+        "authorization", "Cookie",  "midge-publisher", "Nats-Trace-Dest", "\"*\"",
+        "\"X-*-Id\"",    "\"co*\"", "Proxy-",          "\"M*\"",          "\"Nats-Expected-*\""};
+    for (size_t i = 0; i < COUNT(names); i++) {
         CU_ASSERT_FALSE(sim_config_is_good(token_format(HTTP("http_publish_headers: [%s]"), names[i])));
+        CU_ASSERT_FALSE(sim_config_is_good(token_format(HTTP("http_publish_id_headers: [%s]"), names[i])));
+    }
+    CU_ASSERT_FALSE(sim_config_is_good(HTTP("http_publish_id_headers: [\"X-*\"]")));
 }
 
 /* No status but 200 ends a sender's attempts, so any other than 503 or 504 fails the test. */
@@ -452,6 +633,15 @@ static void test_a_sender_that_retries_has_each_event_once(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(test_the_response_is_the_puback),
+    UNIT_TEST(test_a_key_belongs_to_one_sender_and_subject),
+    UNIT_TEST(test_the_configuration_names_the_id_and_prefixes),
+    UNIT_TEST(test_a_cloud_event_keeps_its_attributes),
+    UNIT_TEST(test_the_first_request_has_the_errors_of_later_ones),
+    UNIT_TEST(test_an_idle_connection_outlasts_a_load_balancer),
+    UNIT_TEST(test_a_sender_that_has_gone_frees_its_place),
+    UNIT_TEST(test_a_probed_sender_gets_a_whole_response),
+    UNIT_TEST(test_lame_duck_mode_lets_requests_finish),
+    UNIT_TEST(test_the_log_names_the_senders_account),
     UNIT_TEST(test_the_status_says_what_to_do),
     UNIT_TEST(test_plain_publishes_and_requests),
     UNIT_TEST(test_a_subscribers_reply_is_no_puback),

@@ -89,7 +89,7 @@ export function changesOf(site) {
     });
     add('Top level', ALL, '', { stamp_publisher: ['stamped.>'] });
     add('accounts.NAME', ALL, 'accounts.A', { stamp_publisher: ['probe'] });
-    add('websocket', LEAF, 'websocket', { http_publish_headers: ['X-Event'] });
+    add('websocket', LEAF, 'websocket', { http_publish_headers: ['X-Event'], http_publish_id_headers: ['X-Delivery'] });
     add('accounts.NAME.msg_trace', ALL, 'accounts.A.msg_trace', { dest: 'traces', sampling: (block) => Object.assign(block, { dest: 'traces', sampling: 50 }) });
 
     add('oidc.issuers', LEAF, issuer, { issuer: `${ISSUER}/other` }, 'keys');
