@@ -14,13 +14,18 @@ Without apt-get or root, it names what is missing, and goes on if that is option
 
   run [midge flags]       build the server and its tools, and start the server in the foreground
   check [TYPE]            run the quick unit tests and a few scenarios; needs no network
-  test [TYPE]             run the short tests: every module, a real cluster, real NATS and MQTT clients; with asan or
-                          tsan, run all that the gate runs under that sanitizer
-  test [TYPE] all         also run the simulations, planted bugs, growth, more clients and midge beside the Go server;
-                          --skip-short leaves out the short tests
+  test                    run the short tests: conversations with real servers, real NATS and MQTT clients, simulated
+                          clusters and the manual
+  test long               run the gate's other tests without a sanitizer: simulations, growth, the commands, more
+                          clients and midge beside the Go server
+  test asan, test tsan    run the gate's tests under that sanitizer: every module, scripted faults, the fuzzers' seeds
+  test [TYPE] all         run all tests of the gate and of the full run that suit one build
   test [TYPE] PATTERN     build and run the tests whose name matches
-  soak [MINUTES]          run all other tests and the long campaigns: fresh seeds, the topology matrix, real faults,
-                          fuzzers (60)
+  full [AREA...]          run what the gate leaves out: its tests in the other builds, the searches for planted bugs,
+                          clang-tidy's deep analysis, and without an area the build of the benchmarks. The areas are
+                          store, raft, jetstream, mqtt, fabric, guards, http, tier, codec and server.
+  soak [MINUTES]          run the full run, all other tests and the long campaigns: fresh seeds, the topology matrix,
+                          real faults, fuzzers (60)
   lint                    check layout, layering, types and suspicious code of C, shell, Python and JavaScript
   build [TYPE] [TARGET...]
                           build everything, or these targets, in build/TYPE; the target "programs" is the server and
@@ -77,6 +82,7 @@ is_test_type() { [[ $1 =~ ^(release|optimized|debug|asan|tsan)$ ]]; }
 if command -v ccache >/dev/null; then
     export CMAKE_C_COMPILER_LAUNCHER=${CMAKE_C_COMPILER_LAUNCHER-ccache}
     export CCACHE_BASEDIR=${CCACHE_BASEDIR-$PWD} CCACHE_NOHASHDIR=${CCACHE_NOHASHDIR-1}
+    export CCACHE_DEPEND=${CCACHE_DEPEND-1} # A miss then runs the preprocessor once instead of twice.
 fi
 
 # configure TYPE ON|OFF: configures build/TYPE, with the tests if the second word is ON. A directory that has the tests
@@ -164,12 +170,11 @@ prepare_peers() {
 }
 
 cmd_test() {
-    local type=release targets=(gate-tests) selection=(-LE soak)
+    local type=release label targets selection
     ! is_test_type "${1:-}" || { type=$1 && shift; }
     case $#:$* in
-    0:) [[ $type == ?san ]] || targets=(short-tests) selection=(-L short) ;;
-    1:all) ;;
-    '2:all --skip-short') selection=(-LE 'soak|short') ;;
+    0:) if [[ $type == ?san ]]; then label=gate; else label=short; fi ;;
+    1:all | 1:long) label=$1 ;;
     1:*)
         cmd_build "$type" build.ninja # A new test file changes test_targets.txt.
         mapfile -t targets < <(PATTERN=$1 awk '$1 ~ ENVIRON["PATTERN"] { for (i = 2; i <= NF; i++) print $i }' \
@@ -177,12 +182,31 @@ cmd_test() {
         [ ${#targets[@]} -gt 0 ] || die "no test matches '$1'; build/$type/test_targets.txt lists them"
         selection=(-R "$1")
         ;;
-    *) die "usage: ./build.sh test [TYPE] [all [--skip-short] | PATTERN]" ;;
+    *) die "usage: ./build.sh test [TYPE] [all | long | PATTERN]" ;;
     esac
-    if [ "${targets[0]}" = short-tests ]; then unset NATS_SERVER; else prepare_peers; fi
+    [ -z "${label:-}" ] || targets=("$label-tests") selection=(-L "^$label\$")
+    if [ "${label:-}" = short ]; then unset NATS_SERVER; else prepare_peers; fi
     cmd_build "$type" "${targets[@]}"
     say "testing $type"
     tools/run_tests.py "build/$type" "${selection[@]}"
+}
+
+# Goes on after a build whose tests have failed. A build in which the areas have no test is left out.
+cmd_full() {
+    local labels=("${@:-full}") area areas type pattern failed=()
+    areas="$(sed -n 's/^set(MIDGE_AREAS \(.*\))$/\1/p' cmake/test_plan.cmake) server"
+    for area; do [[ " $areas " == *" $area "* ]] || die "unknown area '$area'; the areas are: $areas"; done
+    pattern=$(IFS='|' && echo "^(${labels[*]})\$")
+    prepare_peers
+    tools/lint.sh deep || failed+=(lint)
+    [ $# -gt 0 ] || cmd_build release
+    for type in release asan tsan; do
+        cmd_build "$type" "${labels[@]/%/-tests}"
+        [[ $(ctest --test-dir "build/$type" -N -L "$pattern") != *'Total Tests: 0' ]] || continue
+        say "testing $type"
+        tools/run_tests.py "build/$type" -L "$pattern" || failed+=("$type")
+    done
+    [ ${#failed[@]} -eq 0 ] || die "these parts have failed: ${failed[*]}"
 }
 
 cmd_clean() {
@@ -193,7 +217,7 @@ cmd_clean() {
 cmd=${1:-help}
 [ $# -eq 0 ] || shift
 case $cmd in
-deps | gen | build | run | check | test | clean) "cmd_$cmd" "$@" ;;
+deps | gen | build | run | check | test | full | clean) "cmd_$cmd" "$@" ;;
 bench | fuzz | coverage | parity | lint | soak | install | dist | cross)
     export_peers
     exec "tools/$cmd.sh" "$@"

@@ -1,8 +1,8 @@
-# What shortens a release build without slowing the path of a message.
+# What shortens a build without slowing the path of a message.
 
 # Regular expressions for the source files that run for no message: start-up, configuration, handshakes, administration,
 # reports and tools. They are compiled with -O1, which takes a fifth less time, or with -Os for the static binaries.
-# Any other file gets the build's own level.
+# Under a sanitizer they get -O0, which takes a third of the time. Any other file gets the build's own level.
 set(MIDGE_COLD_SOURCES
     "gen/(config|http)\\.c"
     "server/[a-z_]+\\.c"
@@ -31,12 +31,14 @@ set(MIDGE_COLD_SOURCES
 # midge_lower_optimization(SOURCE...): adds the lower level to the options of those sources that are cold. The others
 # get the options of optimize.cmake.
 function(midge_lower_optimization)
-    if(NOT CMAKE_BUILD_TYPE STREQUAL "Release")
+    if(MIDGE_SANITIZE MATCHES "^(address|thread)$" AND NOT MIDGE_FUZZ)
+        set(level -O0)
+    elseif(NOT CMAKE_BUILD_TYPE STREQUAL "Release")
         return()
-    endif()
-    set(level -O1)
-    if(CMAKE_CROSSCOMPILING)
+    elseif(CMAKE_CROSSCOMPILING)
         set(level -Os)
+    else()
+        set(level -O1)
     endif()
     foreach(source ${ARGN})
         cmake_path(ABSOLUTE_PATH source OUTPUT_VARIABLE path)

@@ -1,18 +1,50 @@
 # Which test runs where, and how much of the machine it takes. docs/internals/testing.md gives the reasons.
 #
-# Each list holds regular expressions for whole test names. A test that is in no list belongs to the gate, runs without
-# the Go server, and takes one processor. In each type of build, the tests outside the gate get the label "soak". Those of
-# `./build.sh test` get "short", and those of `./build.sh check` get "quick".
+# Each list holds regular expressions for whole test names. In each type of build, a test gets one of three labels:
+#
+#   gate   The gate runs each test once, in one build. It also gets "short" for `./build.sh test`, or "long".
+#   full   `./build.sh full` repeats the test in the other builds that suit it. It also gets the labels of its areas.
+#   soak   `./build.sh soak` runs the rest.
+#
+# The first two kinds also have the label "all", and those of `./build.sh check` have "quick". The target LABEL-tests
+# builds what the tests with a label need. A test runs without the Go server and takes one processor, unless it is listed.
 
-# `./build.sh test` runs the files of unit/ and cases/, and these tests. None needs the Go server, Node.js or a network.
+# The tests of `./build.sh test`, if the gate runs them without a sanitizer. None needs the Go server, Node.js or a network.
 set(MIDGE_SHORT_TESTS
-    "scenarios_.*" "certs" "client_(libnats|libnats_js|paho)" "test_(decode|msgpack|resync|creds|embed)" "recovery"
-    "test_(cluster|raft)_sim" "layers" "recipes" "manual")
+    "scenarios_.*" "certs" "client_(libnats|libnats_grants|libnats_keys|paho)" "recovery" "test_(cluster|raft)_sim"
+    "layers" "recipes" "manual")
+set(MIDGE_NOT_SHORT_TESTS "scenarios_(cluster|timed)")
 
-# It leaves these to `./build.sh test all`.
-set(MIDGE_NOT_SHORT_TESTS
-    "scenarios_(cluster|timed)" "test_(growth|link_allocations|large_streams|guarantees|full_disk|few_descriptors|no_room|volumes|narrow_links)"
-    "test_cluster_(founding|meeting)")
+# The gate runs these under ThreadSanitizer, because they cross threads.
+set(MIDGE_TSAN_TESTS
+    "test_(auth|blocking|delivery|embed|epoch|http_client|job_pool|lending|mailbox|node_checks|profile|program|raft_shard|sublist)"
+    "test_(net_direct|net_loops|stalled_disk|store_again|store_compress|store_consumer_jobs|store_meta_threads|store_storage)"
+    "client_libnats_js" "client_tier_directory" "scenarios_.*_tsan")
+
+# It runs these under AddressSanitizer and UndefinedBehaviorSanitizer, unless they are listed above or are simulations.
+set(MIDGE_ASAN_TESTS "test_.*" "fuzz_.*" "scenarios_(virtual|.*_asan)")
+set(MIDGE_NOT_ASAN_TESTS "test_growth" "fuzz_targets")
+
+# The full run also plays these under that sanitizer.
+set(MIDGE_ALSO_ASAN_TESTS "test_.*" "scenarios_.*_tsan")
+set(MIDGE_ALSO_TSAN_TESTS "client_libnats" "scenarios_.*_asan")
+
+# Tests that check a simulation with planted bugs, and the long tests of the other simulations. Only the full run plays
+# them, without a sanitizer.
+set(MIDGE_FULL_TESTS "test_.*_bugs" "long_.*")
+
+# The areas of `./build.sh full AREA`. A test is in each area whose expression occurs in "DIRECTORY/NAME", and otherwise
+# in the area "server".
+set(MIDGE_AREAS store raft jetstream mqtt fabric guards http tier codec)
+set(MIDGE_AREA_store "store|journal|disk|simulations/(copy|frozen|repair|snapshot|written)/")
+set(MIDGE_AREA_raft "raft|cluster|group|simulations/(apply|liveness|operator|outage|planned|resize|written)/")
+set(MIDGE_AREA_jetstream "jetstream|js_|growth|simulations/(allocation|history|jobs|keys|pipeline)/")
+set(MIDGE_AREA_mqtt "mqtt")
+set(MIDGE_AREA_fabric "fabric|leaf|gateway|route")
+set(MIDGE_AREA_guards "account|guard|identity|simulations/share/")
+set(MIDGE_AREA_http "http|websocket|_post$|_ws$")
+set(MIDGE_AREA_tier "tier")
+set(MIDGE_AREA_codec "codec|fuzz_")
 
 # Tests that only the soak run plays: repetitions of the scenarios, real faults, packages, and the Go server's timing.
 set(MIDGE_SOAK_TESTS
@@ -32,18 +64,6 @@ set(MIDGE_TESTS_ALSO_WITH_GO
     "test_stream_.*" "test_(catchup|source_engine|program|read_index)"
     "client_js_(backup|keys_guards)" "capture")
 
-# The gate under AddressSanitizer and UndefinedBehaviorSanitizer: unit tests, simulations and the fuzzers' seeds.
-set(MIDGE_ASAN_TESTS "test_.*" "fuzz_.*" "certs" "scenarios_(sanitized|virtual)")
-
-# Tests that plant bugs in the server to check a simulation. The gate plays them only without a sanitizer.
-set(MIDGE_PLANTED_BUG_TESTS "test_.*_bugs")
-
-# The gate under ThreadSanitizer: the tests that cross threads.
-set(MIDGE_TSAN_TESTS
-    "test_(auth|blocking|delivery|embed|epoch|http_client|job_pool|lending|mailbox|node_checks|profile|program|raft_shard|sublist)"
-    "test_(net_direct|net_loops|stalled_disk|store_again|store_compress|store_consumer_jobs|store_meta_threads|store_storage)"
-    "client_libnats(_js)?" "client_tier_directory" "certs" "scenarios_sanitized")
-
 # These tests of unit/ have one thread, like all of cases/ and simulations/, so ThreadSanitizer has nothing to find.
 set(MIDGE_ONE_THREAD_TESTS "test_(codec_.*|js_config|meta_engine|meta_lead|sublist_race)")
 
@@ -59,7 +79,7 @@ set(MIDGE_COMPUTING_SHARE 13)
 # Each test program that computes also takes one of the resources "cpus". A simulation reads no real clock, so it runs
 # at a low priority in the time that waiting servers leave, and takes one unit. Sanitized servers leave no such time,
 # and a long test would reach its timeout that way.
-set(MIDGE_TEST_PROGRAMS "test_.*" "fuzz_.*")
+set(MIDGE_TEST_PROGRAMS "(long_)?test_.*" "fuzz_.*")
 set(MIDGE_SIMULATION_NICE 4)
 
 # Long tests start early. A new build directory has no times from an earlier run, and would end with one of them alone.
@@ -88,12 +108,11 @@ function(midge_test_needs name)
     endif()
     set_property(GLOBAL APPEND PROPERTY MIDGE_NEEDS_${name} ${ARGN})
     get_property(labels TEST ${name} PROPERTY LABELS)
-    if(NOT "soak" IN_LIST labels)
-        add_dependencies(gate-tests ${ARGN})
-    endif()
-    if("short" IN_LIST labels)
-        add_dependencies(short-tests ${ARGN})
-    endif()
+    foreach(label ${labels})
+        if(NOT label MATCHES "^(quick|soak)$")
+            add_dependencies(${label}-tests ${ARGN})
+        endif()
+    endforeach()
 endfunction()
 
 # Writes test_targets.txt, in which `./build.sh test PATTERN` finds each test's name and the targets that it needs.
@@ -111,6 +130,47 @@ endfunction()
 function(midge_quick test)
     set_property(TEST ${test} APPEND PROPERTY LABELS quick)
     add_dependencies(quick-tests programs ${ARGN})
+endfunction()
+
+# midge_test_labels(NAME DIRECTORY RESULT): sets RESULT to the labels of a test in this build.
+function(midge_test_labels name directory result)
+    foreach(kind SOAK FULL SHORT NOT_SHORT TSAN ASAN NOT_ASAN ALSO_ASAN ALSO_TSAN)
+        midge_is_listed(${name} MIDGE_${kind}_TESTS in_${kind})
+    endforeach()
+    set(home none) # the sanitizer under which the gate runs the test
+    if(in_TSAN)
+        set(home thread)
+    elseif(in_ASAN AND NOT in_NOT_ASAN AND NOT directory MATCHES "^simulations/")
+        set(home address)
+    endif()
+    set(here none)
+    set(suits ON)
+    if(MIDGE_SANITIZE STREQUAL "address")
+        set(here address)
+        set(suits ${in_ALSO_ASAN})
+    elseif(MIDGE_SANITIZE STREQUAL "thread")
+        set(here thread)
+        set(suits ${in_ALSO_TSAN})
+    endif()
+    if(in_SOAK OR (NOT here STREQUAL "none" AND in_FULL) OR NOT (suits OR home STREQUAL here))
+        set(labels soak)
+    elseif(in_FULL OR NOT home STREQUAL here)
+        set(labels "")
+        foreach(area ${MIDGE_AREAS})
+            if("${directory}/${name}" MATCHES "${MIDGE_AREA_${area}}")
+                list(APPEND labels ${area})
+            endif()
+        endforeach()
+        if(NOT labels)
+            set(labels server)
+        endif()
+        list(APPEND labels all full)
+    elseif(in_SHORT AND NOT in_NOT_SHORT)
+        set(labels all gate short)
+    else()
+        set(labels all gate long)
+    endif()
+    set(${result} ${labels} PARENT_SCOPE)
 endfunction()
 
 # midge_add_test(NAME COMMAND...): adds a test that runs at the top of the source tree, and applies the plan to it. The
@@ -157,23 +217,8 @@ function(midge_add_test name program)
     midge_is_listed(${name} MIDGE_SOAK_TESTS in_soak)
     midge_is_listed(${name} MIDGE_TESTS_WITH_GO with_go)
     midge_is_listed(${name} MIDGE_WAITING_TESTS waits)
-    set(in_gate ON)
-    if(MIDGE_SANITIZE STREQUAL "address")
-        midge_is_listed(${name} MIDGE_ASAN_TESTS in_gate)
-        midge_is_listed(${name} MIDGE_PLANTED_BUG_TESTS plants_bugs)
-        if(plants_bugs)
-            set(in_gate OFF)
-        endif()
-    elseif(MIDGE_SANITIZE STREQUAL "thread")
-        midge_is_listed(${name} MIDGE_TSAN_TESTS in_gate)
-    endif()
-    midge_is_listed(${name} MIDGE_SHORT_TESTS is_short)
-    midge_is_listed(${name} MIDGE_NOT_SHORT_TESTS is_not_short)
-    if(in_soak OR NOT in_gate)
-        set_property(TEST ${name} APPEND PROPERTY LABELS soak)
-    elseif((is_short OR (directory MATCHES "^(unit|cases)/" AND name STREQUAL program)) AND NOT is_not_short AND NOT with_go)
-        set_property(TEST ${name} APPEND PROPERTY LABELS short)
-    endif()
+    midge_test_labels(${name} "${directory}" labels)
+    set_property(TEST ${name} APPEND PROPERTY LABELS ${labels})
     midge_test_needs(${name} ${needs})
     if(NOT in_soak AND NOT with_go)
         set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT_MODIFICATION NATS_SERVER=unset:)
@@ -198,16 +243,19 @@ function(midge_add_test name program)
     endif()
 endfunction()
 
-# midge_add_whole_test(NAME SOURCE): if the gate plays only a sample of the test under AddressSanitizer
-# (tests/support/unit.h), the soak run plays all of it there as whole_NAME.
-function(midge_add_whole_test name source)
-    if(NOT MIDGE_SANITIZE STREQUAL "address")
-        return()
-    endif()
+# midge_add_other_parts(NAME SOURCE): adds the parts of a test file that the gate leaves out (tests/support/unit.h).
+# Without a sanitizer, long_NAME plays the long tests of a simulation. Under AddressSanitizer, whole_NAME plays all of a
+# file that has a sample.
+function(midge_add_other_parts name source)
     file(STRINGS ${source} samples REGEX "unit_amount|UNIT_LONG_TEST")
-    if(samples)
+    if(MIDGE_SANITIZE STREQUAL "address" AND samples)
         midge_add_test(whole_${name} ${name})
         set_tests_properties(whole_${name} PROPERTIES TIMEOUT 3600)
+    elseif(NOT MIDGE_SANITIZE AND samples MATCHES "UNIT_LONG_TEST" AND source MATCHES "^simulations/"
+           AND NOT name MATCHES "_bugs$")
+        midge_add_test(long_${name} ${name})
+        set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT_MODIFICATION UNIT_PART=set:short)
+        set_property(TEST long_${name} APPEND PROPERTY ENVIRONMENT_MODIFICATION UNIT_PART=set:long)
     endif()
 endfunction()
 

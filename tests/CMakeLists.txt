@@ -1,9 +1,9 @@
 # The C tests in unit/, cases/ and simulations/ are found by pattern (cmake/test_programs.cmake). The other directories
 # list their own. cmake/test_plan.cmake says which command runs which test.
 pkg_check_modules(CUNIT REQUIRED IMPORTED_TARGET GLOBAL cunit)
-add_custom_target(quick-tests)
-add_custom_target(short-tests)
-add_custom_target(gate-tests)
+foreach(label quick short long gate full all server ${MIDGE_AREAS})
+    add_custom_target(${label}-tests)
+endforeach()
 midge_test_libraries(PkgConfig::CUNIT)
 
 # A change to the server links all test programs again.
@@ -29,7 +29,7 @@ foreach(directory ${directories})
             continue() # valgrind cannot run beside a sanitizer, and the grammar's test checks no result of the server.
         endif()
         midge_add_test(${test} ${test})
-        midge_add_whole_test(${test} ${directory}/${test}.c)
+        midge_add_other_parts(${test} ${directory}/${test}.c)
     endforeach()
 endforeach()
 if(NOT MIDGE_SANITIZE)

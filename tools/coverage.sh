@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# coverage.sh: runs the gate's tests on an instrumented build. It prints the lines and branches that they take in each
+# coverage.sh: runs the tests of `test all` on an instrumented build. It prints the lines and branches that they take in each
 # directory, and writes build/coverage/html. The replays of the fuzzers' seeds are left out, because most check no result.
 # coverage.sh codec: runs only the codec toolkit's own unit tests, and reports each of its files. It fails if they take
 # less than FLOOR percent (95) of the hand-written branches.
@@ -23,7 +23,7 @@ measure_server() {
     tests/prepare.sh gate || echo "coverage: a peer is missing, and the tests that need it are skipped" >&2
     [ ! -x build/peer/nats-server ] || export NATS_SERVER=${NATS_SERVER:-$PWD/build/peer/nats-server}
     ./build.sh build coverage
-    measure -LE soak -E '^(fuzz_.*|scenarios_sanitized)$' --timeout 1200
+    measure -LE soak -E '^fuzz_' --timeout 1200
     printf '%s\n' "$out"/midge{,-cli,-creds,-store,-decode,-capture} "$out/lib/libmidge.so" >"$out/programs"
 }
 

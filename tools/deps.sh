@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # deps.sh [PART...]: makes sure that the packages of these parts of cmake/packages.txt are present (default: all parts).
 #
-# With apt-get, and root or sudo, it installs the missing ones. It names what is still missing, with the command that
+# With apt-get, and root or sudo, it installs the missing ones, and waits for another apt that runs.
+# It names what is still missing, with the command that
 # installs it on this system. It exits with 1 unless all of that is optional; with MIDGE_REQUIRE_PEERS nothing is optional.
 # It uses no network when nothing is missing.
 set -euo pipefail
@@ -9,6 +10,7 @@ cd "$(dirname "$0")/.."
 list=cmake/packages.txt
 # These are in the order of the list's columns.
 installers=('apt-get install' 'dnf install' 'apk add' 'pacman -S')
+lock_wait_s=1800
 declare -A rows
 
 say() { printf 'deps: %s\n' "$*" >&2; }
@@ -65,7 +67,24 @@ find_missing() {
     done
 }
 
-apt_install() { "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "$@" >&2; }
+# apt_get ARGUMENT...: runs apt-get, and waits while another program holds one of its locks, as unattended upgrades do on
+# a new machine. apt's own option for that does not cover the lock of the package lists.
+apt_get() {
+    local errors deadline=$((SECONDS + lock_wait_s)) has_said=
+    until errors=$("${as_root[@]}" env LC_ALL=C DEBIAN_FRONTEND=noninteractive apt-get "$@" 2>&1 >&3); do
+        if [[ $errors != *'Could not get lock'* ]] || [ $SECONDS -ge $deadline ]; then
+            echo "$errors" >&2
+            [[ $errors != *'Could not get lock'* ]] || { say "apt is still busy; try again when it has finished" && exit 1; }
+            return 1
+        fi
+        [ -n "$has_said" ] || say "waiting up to $((lock_wait_s / 60)) minutes for another apt to finish: ${errors%%$'\n'*}"
+        has_said=yes
+        sleep 1
+    done 3>&2
+    [ -z "$errors" ] || echo "$errors" >&2
+}
+
+apt_install() { apt_get install -y -q --no-install-recommends "$@"; }
 
 # Installs what it can. An optional package that this release lacks does not keep out the others.
 install_missing() {
@@ -77,7 +96,7 @@ install_missing() {
         "${as_root[@]}" true 2>/dev/null || return 0
     fi
     say installing "${required[@]}" "${optional[@]}"
-    "${as_root[@]}" apt-get update -q >&2 || say "cannot update all package lists"
+    apt_get update -q || say "cannot update all package lists"
     ! apt_install "${required[@]}" "${optional[@]}" || return 0
     [ ${#required[@]} -eq 0 ] || apt_install "${required[@]}" || return 0
     for package in "${optional[@]}"; do apt_install "$package" || continue; done
@@ -85,7 +104,7 @@ install_missing() {
 
 # advice COLUMN PACKAGE...: prints how to get the packages with one of the installers.
 advice() {
-    local column=$1 package names packaged='' sources=''
+    local column=$1 package names packaged='' sources='' as='as root, '
     for package in "${@:2}"; do
         read -r -a names <<<"$package ${rows[$package]}"
         if [ "${names[column]}" = - ]; then
@@ -94,7 +113,8 @@ advice() {
             packaged+=" ${names[column]}"
         fi
     done
-    if [ -n "$packaged" ]; then echo "as root, run: ${installers[column]}$packaged$sources"; else echo "${sources#; }"; fi
+    [ "$(id -u)" != 0 ] || as=
+    if [ -n "$packaged" ]; then echo "${as}run: ${installers[column]}$packaged$sources"; else echo "${sources#; }"; fi
 }
 
 # report TEXT PACKAGE...: prints one line for this system's installer. On an unknown system it prints one for each.

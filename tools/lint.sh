@@ -8,6 +8,7 @@
 #
 # clang-tidy reads tests/ and fuzz/ without its slow analyzer. It and ESLint leave out the files of lint_exempt.txt.
 #
+# lint.sh deep: runs only clang-tidy, whose analyzer then follows ten times as many paths. It belongs to the full run.
 # lint.sh cppcheck: runs only cppcheck, which is too slow for the gate and belongs to the soak run.
 #
 # clang-tidy and cppcheck leave out the files that passed before and have not changed. Their results are in the user's
@@ -41,6 +42,7 @@ if [ "${1:-}" = cppcheck ]; then
 fi
 mapfile -t exempt_files < <(grep -v '^#' tools/lint_exempt.txt)
 mapfile -t c_files < <(git ls-files '*.c' | grep -vxFf tools/lint_exempt.txt)
+[ "${1:-}" != deep ] || exec tools/tidy.py build/release "${c_files[@]}"
 mapfile -t js_files < <(git ls-files '*.js' '*.mjs' '*.html' | grep -vxFf tools/lint_exempt.txt)
 mapfile -t layout_files < <(git ls-files '*.c' '*.h')
 mapfile -t shell_files < <(git ls-files '*.sh' .ci/run)
@@ -56,7 +58,7 @@ check eslint tools/eslint/run.sh "${js_files[@]}"
 check lint_exempt.txt git ls-files --error-unmatch "${exempt_files[@]}" >/dev/null
 check layers tools/layers.py
 check clang-format xargs -d '\n' -n 100 -P "$(nproc)" clang-format-14 --dry-run -Werror < <(printf '%s\n' "${layout_files[@]}")
-check clang-tidy tools/tidy.py build/release "${c_files[@]}"
+check clang-tidy tools/tidy.py --shallow build/release "${c_files[@]}"
 find "$cache/tidy" -type f -mtime +30 -delete
 
 [ ${#bad[@]} -eq 0 ] && exit 0

@@ -2,7 +2,7 @@
 # soak.sh [MINUTES]: all tests that are not in the gate, and the campaigns that are too long for it (default: 60 minutes).
 #
 #   part          what it runs                                                                     its time
-#   tests         the tests with the label "soak", in the release, asan and tsan builds; cppcheck  outside of MINUTES
+#   tests         the tests outside the gate, in the release, asan and tsan builds; cppcheck       outside of MINUTES
 #   platforms     the static binaries under qemu, musl, the image, an installation                 outside of MINUTES
 #   upgrade       builds 0.6.0 from the git history, and upgrades its stores and a loaded cluster  outside of MINUTES
 #   matrix        the whole topology matrix, on midge and on the Go server                         counts, runs to its end
@@ -38,7 +38,7 @@ campaign() {
     printf '%s %s (%d s): %s\n' "$result" "$name" $((SECONDS - start)) "$(tail -n 1 "$out/$name.log")"
 }
 
-outside_gate() { ./build.sh build "$1" && tools/run_tests.py "build/$1" -L soak; }
+outside_gate() { ./build.sh build "$1" && tools/run_tests.py "build/$1" -LE gate; }
 
 matrix() {
     "$build/tests/scenario" --server "$1" --loops 2 --certs "$build/certs" --topologies all tests/scenarios
@@ -66,6 +66,7 @@ simulate() {
 
 if [[ $parts == *" tests "* ]]; then
     for type in release asan tsan; do campaign "tests-$type" outside_gate "$type"; done
+    campaign clang-tidy tools/lint.sh deep
     campaign cppcheck tools/lint.sh cppcheck
 fi
 if [[ $parts == *" platforms "* ]]; then

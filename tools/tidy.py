@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""Runs clang-tidy over C files: tidy.py BUILD-FOLDER FILE...
+"""Runs clang-tidy over C files: tidy.py [--shallow] BUILD-FOLDER FILE...
+
+With --shallow, the analyzer follows fewer paths through each function.
 
 A file that passed before is left out as long as it, what it includes, its flags, the checks and the tool are the same:
 an empty file in the user's cache, named by a hash of all these, stands for each pass, in whatever checkout. Exit
@@ -18,8 +20,9 @@ import sys
 
 TIDY = "clang-tidy-22"
 PASSED = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache", "midge/tidy")
-# Nearly all the time goes into the analyzer's paths. With this bound instead of its 225,000 it takes a third of it.
-ANALYZER = ["-Xclang", "-analyzer-config", "-Xclang", "max-nodes=50000"]
+# Nearly all the time goes into the analyzer's paths. Its own bound is 225,000 nodes for each function.
+SHALLOW = sys.argv[1:2] == ["--shallow"]
+ANALYZER = ["-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={5000 if SHALLOW else 50000}"]
 
 
 def flags_by_file(folder: str) -> dict[str, list[str]]:
@@ -73,7 +76,7 @@ def check(folder: str | None, file: str, flags: list[str]) -> str:
 
 
 def main() -> int:
-    folder, files = sys.argv[1], sys.argv[2:]
+    folder, *files = sys.argv[1 + SHALLOW:]
     PASSED.mkdir(parents=True, exist_ok=True)
     flags = flags_by_file(folder)
     commands = clang_commands(folder)

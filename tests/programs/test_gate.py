@@ -69,8 +69,11 @@ expect("only the failed scenarios are repeated",
 
 expect("all stages pass", run_ci(f'[ "$1" != test ] || {GOOD}'), 0, "\n12 passed, 0 failed\n")
 expect("every stage runs after a failure", run_ci(f'[ "$1" != lint ] && {GOOD}'), 1,
-       "ci: ./build.sh test tsan", "\n15 passed, 1 failed\n")
+       "ci: ./build.sh test tsan", "\n12 passed, 1 failed\n")
 expect("one stage", run_ci(f'[ "$*" = "test asan" ] && {GOOD}', "asan"), 0, "\n3 passed, 0 failed\n")
+PROGRESS = "echo ' 1/2 Test   #7: quick ...   Passed    0.50 sec'; echo ' 2/2 Test #112: slow ...***Failed  61.00 sec'"
+expect("the times are printed", run_ci(f"{PROGRESS}; echo 'Total Test time (real) =  62.10 sec'; {GOOD}", "long"), 0,
+       "ci:    61.0 s  slow (long)\nci:     0.5 s  quick (long)\n", "(62 s in tests)")
 expect("an unknown stage", run_ci(GOOD, "lnit"), 2, "usage")
 print(f"{sum(results)} passed, {results.count(False)} failed")
 sys.exit(not all(results))

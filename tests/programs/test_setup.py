@@ -77,6 +77,12 @@ expect("CI demands all", deps(ROOT | APT | {"libone-dev": ""}, MIDGE_REQUIRE_PEE
 expect("optional packages need no root", deps(USER | APT | {"libone-dev": ""}), 0, "apt-get install gone extra\n")
 expect("nor a working sudo", deps(USER | APT | {"libone-dev": "", "sudo": "exit 1"}), 0, without="installing")
 expect("a required package does", deps(USER | APT), 1, "apt-get install libone-dev\n")
+BUSY = f"""[ -d "$HOME/$1" ] || {{ mkdir "$HOME/$1"; echo 'E: Could not get lock /mock.' >&2; exit 100; }}
+{APT_INSTALL}"""
+expect("a busy apt is awaited", deps(ROOT | {"apt-get": BUSY, "sleep": ""}), 0, "waiting up to", "lock /mock",
+       without="cannot update")
+expect("root is not told to become root", deps(ROOT | {"apt-get": "echo E: broken >&2; exit 100"}), 1, "E: broken",
+       "run: apt-get install libone-dev", without="as root")
 expect("Fedora", deps(ROOT | {"dnf": ""}), 1, "dnf install one-devel\n", without="apt-get")
 expect("Alpine", deps(ROOT | {"apk": ""}), 1, "apk add one-dev\n")
 expect("Arch", deps(ROOT | {"pacman": ""}), 1, "pacman -S gone extra\n", "get libone from https://example.org/one")

@@ -5,7 +5,8 @@
  * started under, through a link that the build makes. A single test is run with its name as argument.
  *
  * With UNIT_SAMPLE in the environment, as the gate sets it under a sanitizer, a file plays only a sample: no
- * UNIT_LONG_TEST, and the smaller number of each unit_amount.
+ * UNIT_LONG_TEST, and the smaller number of each unit_amount. UNIT_PART=short leaves out only the long tests,
+ * and UNIT_PART=long plays only those.
  *
  * The last line printed is "N passed, N failed[, N skipped]", counted in tests (not assertions), and the exit
  * code is non-zero when one failed or none ran. */
@@ -45,6 +46,12 @@ static inline unsigned unit_amount(unsigned whole, unsigned sample)
     return unit_plays_sample() ? sample : whole;
 }
 
+static inline bool unit_plays(const struct unit_test *test)
+{
+    const char *part = unit_plays_sample() ? "short" : getenv("UNIT_PART");
+    return part == NULL || strcmp(part, test->is_long ? "long" : "short") == 0;
+}
+
 /* Names each test before it runs, so that the last line of a program that hangs or crashes shows where. */
 static inline void unit_announce(void)
 {
@@ -76,7 +83,7 @@ static inline int unit_run(const char *suite, const struct unit_test *tests, siz
         return 2;
     CU_pSuite s = CU_add_suite_with_setup_and_teardown(suite, NULL, NULL, unit_announce, NULL);
     for (size_t i = 0; i < count; i++) {
-        if (argc < 2 ? !(tests[i].is_long && unit_plays_sample()) : strcmp(argv[1], tests[i].name) == 0)
+        if (argc < 2 ? unit_plays(&tests[i]) : strcmp(argv[1], tests[i].name) == 0)
             CU_add_test(s, tests[i].name, tests[i].run);
     }
     CU_basic_set_mode(CU_BRM_NORMAL);
