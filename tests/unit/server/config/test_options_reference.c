@@ -3,6 +3,7 @@
  *
  * After changing a row, rewrite the reference with: UPDATE=1 build/release/tests/test_options_reference */
 #include "config_folder.h"
+#include "generated_page.h"
 #include "server/config/flags.h"
 #include "server/config/options_diff.h"
 #include "server/config/options_key_private.h"
@@ -174,24 +175,8 @@ static char *reference(void)
 
 static void test_reference_is_current(void)
 {
-    char *page = NULL, *want = reference();
-    size_t room = 0;
-    FILE *in = fopen(PAGE, "r");
-    config_folder_need(in != NULL && getdelim(&page, &room, '\0', in) > 0, PAGE);
-    fclose(in);
-    char *generated = strstr(page, MARKER);
-    config_folder_need(generated != NULL, "the marker in " PAGE);
-    generated += strlen(MARKER);
-    if (getenv("UPDATE") != NULL) {
-        FILE *out = fopen(PAGE, "w");
-        config_folder_need(out != NULL, PAGE);
-        fprintf(out, "%.*s%s", (int)(generated - page), page, want);
-        CU_ASSERT_EQUAL(fclose(out), 0);
-    } else if (strcmp(generated, want) != 0) {
-        printf("\n  " PAGE " is stale. Run this test with UPDATE=1 in the environment.\n");
-        CU_FAIL("the reference differs from the option tables");
-    }
-    free(page);
+    char *want = reference();
+    generated_page_check(PAGE, MARKER, want);
     free(want);
 }
 
