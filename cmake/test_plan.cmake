@@ -29,9 +29,8 @@ set(MIDGE_NOT_ASAN_TESTS "test_growth" "fuzz_targets")
 set(MIDGE_ALSO_ASAN_TESTS "test_.*" "scenarios_.*_tsan")
 set(MIDGE_ALSO_TSAN_TESTS "client_libnats" "scenarios_.*_asan")
 
-# Tests that check a simulation with planted bugs, and the long tests of the other simulations. Only the full run plays
-# them, without a sanitizer.
-set(MIDGE_FULL_TESTS "test_.*_bugs" "long_.*")
+# Tests that check a simulation with planted bugs or known defects. Only the full run plays them, without a sanitizer.
+set(MIDGE_FULL_TESTS "test_.*_bugs" "long_test_(.*_sim|history_programs)")
 
 # The areas of `./build.sh full AREA`. A test is in each area whose expression occurs in "DIRECTORY/NAME", and otherwise
 # in the area "server".
@@ -57,7 +56,7 @@ set(MIDGE_SOAK_TESTS
 
 # Tests of the gate that get the pinned Go server.
 set(MIDGE_TESTS_WITH_GO
-    "mixed_(midge|go)_first" "test_store_(interop.*|kill|directory|tool|upgrade)" "test_js_api" "commands(_.*)?")
+    "mixed_(midge|go)_first" "(long_)?test_store_(interop.*|kill|directory|tool|upgrade)" "test_js_api" "commands(_.*)?")
 
 # Tests that also compare with the Go server when they get one. The soak run plays each of them as with_go_NAME.
 set(MIDGE_TESTS_ALSO_WITH_GO
@@ -88,7 +87,7 @@ set(MIDGE_EARLY_TESTS "commands" "test_(growth|history_program.*|mqtt_sim.*|raft
 # Tests that mostly wait for up to three servers, and their share of the budget.
 set(MIDGE_WAITING_TESTS
     "(with_go_)?client_.*" "differential_.*" "(with_go_)?capture" "start" "identity" "manual_guides"
-    "(with_go_)?test_(consumer_go|raft_interop|raft_process|store_interop.*|store_upgrade|stalled_disk|embed)")
+    "(with_go_|long_)?test_(consumer_go|raft_interop|raft_process|store_interop.*|store_upgrade|stalled_disk|embed)")
 set(MIDGE_WAITING_SHARE 6)
 
 # midge_is_listed(NAME LIST RESULT): sets RESULT to whether an expression of the list matches the test's name.
@@ -243,16 +242,15 @@ function(midge_add_test name program)
     endif()
 endfunction()
 
-# midge_add_other_parts(NAME SOURCE): adds the parts of a test file that the gate leaves out (tests/support/unit.h).
-# Without a sanitizer, long_NAME plays the long tests of a simulation. Under AddressSanitizer, whole_NAME plays all of a
+# midge_add_other_parts(NAME SOURCE): adds the parts of a test file that a sample leaves out (tests/support/unit.h).
+# Without a sanitizer, long_NAME plays its long tests. Under AddressSanitizer, whole_NAME plays all of a
 # file that has a sample.
 function(midge_add_other_parts name source)
     file(STRINGS ${source} samples REGEX "unit_amount|UNIT_LONG_TEST")
     if(MIDGE_SANITIZE STREQUAL "address" AND samples)
         midge_add_test(whole_${name} ${name})
         set_tests_properties(whole_${name} PROPERTIES TIMEOUT 3600)
-    elseif(NOT MIDGE_SANITIZE AND samples MATCHES "UNIT_LONG_TEST" AND source MATCHES "^simulations/"
-           AND NOT name MATCHES "_bugs$")
+    elseif(NOT MIDGE_SANITIZE AND samples MATCHES "UNIT_LONG_TEST" AND NOT name MATCHES "_bugs$")
         midge_add_test(long_${name} ${name})
         set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT_MODIFICATION UNIT_PART=set:short)
         set_property(TEST long_${name} APPEND PROPERTY ENVIRONMENT_MODIFICATION UNIT_PART=set:long)
