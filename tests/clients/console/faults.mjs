@@ -9,6 +9,7 @@ import losses from './faults/losses.mjs';
 import races from './faults/races.mjs';
 import reports from './faults/reports.mjs';
 import searches from './faults/searches.mjs';
+import sending from './faults/sending.mjs';
 import tasks from './faults/tasks.mjs';
 import { Link } from './link.mjs';
 import { startConsole } from './site.mjs';
@@ -49,13 +50,13 @@ async function openSite() {
 
 expectWarnings({
     '*': [PLAINTEXT, PLAIN_ERASE, VIOLATION, /^Problem (key_stopped|consumer_unread|dead_letters_failing|stream_full|stream_slow|consumer_stalled|publishes_refused):/,
-        /dead letter/, /no stream listens/],
+        /dead letter/, /maximum subscriptions exceeded/, /no stream listens/],
 });
 
 await runAll({
     faults: withUser(async (user) => {
         const site = await openSite(), failed = [];
-        for (const [name, test] of Object.entries({ ...losses, ...races, ...reports, ...searches, ...tasks }).filter(([title]) => only.test(title))) {
+        for (const [name, test] of Object.entries({ ...losses, ...races, ...reports, ...searches, ...sending, ...tasks }).filter(([title]) => only.test(title))) {
             await user.visit(`${site.link.url}#publish`);
             await user.sees('Not subscribed');
             try {

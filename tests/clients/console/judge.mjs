@@ -9,7 +9,7 @@ import { expectWarnings, PLAIN_ERASE } from '../warnings.mjs';
 import { shell } from './shell.mjs';
 
 const [ROUNDS = 150, SEED = 1] = process.argv.slice(2).map(Number);
-const HOUR = 3600e9;
+const HOUR = 3600e9, LARGEST = 400;
 let state = SEED;
 const below = (n) => Math.floor(((state = (state * 48271) % 2147483647) / 2147483647) * n);
 const pick = (...choices) => choices[below(choices.length)];
@@ -20,8 +20,8 @@ const CHANGES = [
 ];
 
 async function round(js, nc, name) {
-    const publish = () => nc.request(`${name}.${below(4)}`, 'x'.repeat(below(100)), { timeout: 60000 });
-    const arrive = () => Promise.all(Array.from({ length: below(30) }, publish));
+    const publish = (most = 100) => nc.request(`${name}.${below(4)}`, 'x'.repeat(below(most)), { timeout: 60000 });
+    const arrive = (most = pick(1, 100, LARGEST)) => Promise.all(Array.from({ length: below(30) }, () => publish(most)));
     await js.call(`STREAM.CREATE.${name}`, { name, subjects: [`${name}.*`], storage: pick('file', 'memory'), discard: pick('old', 'new') });
     for (let step = 0; step < 4; step++) {
         await arrive();
@@ -36,9 +36,11 @@ async function round(js, nc, name) {
         if (causes === '' || causes === 'max_msgs')
             assert.equal(removed, amounts.max_msgs ?? 0, what);
         else if (causes === 'max_bytes') // The last message that goes can be larger than the rest of the excess.
-            assert(info.state.bytes - left.bytes >= amounts.max_bytes && info.state.bytes - left.bytes < amounts.max_bytes + 200, what);
+            assert(info.state.bytes - left.bytes >= amounts.max_bytes && info.state.bytes - left.bytes < amounts.max_bytes + LARGEST + 100, what);
         else if (amounts.max_bytes === undefined)
             assert(removed >= (amounts.max_msgs ?? 0) && removed <= (amounts.max_msgs ?? 0) + amounts.max_msgs_per_subject, what);
+        if (causes === 'max_bytes')
+            assert(removed <= Number(/([\d,]+) of its [\d,]+ message/.exec(risks.find(({ of }) => of === 'max_bytes').text)[1].replaceAll(',', '')), what);
         if (removed === 0 && after.max_msgs_per_subject <= 0 && risks.some(({ kind }) => kind === 'refuses'))
             assert.notEqual((await publish()).json().error, undefined, what);
     }

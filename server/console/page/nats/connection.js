@@ -69,6 +69,10 @@ export class Connection extends EventTarget {
     #pongs = [];
     /** @type {Set<string>} */
     #denied = new Set();
+    /** @type {((error: Error) => void) | undefined} rejects the message that `attempt` has sent */
+    #onRefusal;
+    /** @type {string[]} the sids of the subscriptions that the server may still refuse, the oldest first */
+    #unconfirmed = [];
 
     /**
      * @param {Login | undefined} login Without one, `open` fails with a LoginError if the server requires a login.
@@ -108,6 +112,19 @@ export class Connection extends EventTarget {
     }
 
     /**
+     * Sends a message that the user has typed. A mapping can rename its subject, so
+     * a refusal that belongs to no other request counts as this message's.
+     * @template T
+     * @param {() => Promise<T>} send
+     * @returns {Promise<T>}
+     */
+    attempt(send) {
+        const { promise, reject } = Promise.withResolvers();
+        this.#onRefusal = reject;
+        return Promise.race([send(), promise]).finally(() => (this.#onRefusal = undefined));
+    }
+
+    /**
      * Resolves after the server has accepted the message.
      * @param {Message} message
      */
@@ -121,10 +138,10 @@ export class Connection extends EventTarget {
     /**
      * @param {string} subject
      * @param {Bytes} data
-     * @param {{ headers?: Fields, timeout?: number }} [options]
-     * @returns {Promise<Message>}
+     * @param {{ headers?: Fields, timeout?: number, accepts?: (reply: Message) => boolean }} [options]
+     * @returns {Promise<Message>} the first reply that `accepts` takes
      */
-    async request(subject, data, { headers = [], timeout = TIMEOUT_MS } = {}) {
+    async request(subject, data, { headers = [], timeout = TIMEOUT_MS, accepts = () => true } = {}) {
         await this.#ready(subject);
         const reply = `${this.#inbox}.${++this.#lastId}`;
         this.#socket?.send(writePublish({ subject, reply, headers, data }, this.info.max_payload));
@@ -133,7 +150,7 @@ export class Connection extends EventTarget {
             () => reject(new NoReplyError(`No reply on ${subject} within ${timeout / 1000} s.`)),
             timeout,
         );
-        this.#requests.set(reply, { subject, resolve, reject });
+        this.#requests.set(reply, { subject, resolve: (message) => accepts(message) && resolve(message), reject });
         return promise.finally(() => {
             clearTimeout(timer);
             this.#requests.delete(reply);
@@ -213,7 +230,7 @@ export class Connection extends EventTarget {
         checkSubject(subscription.subject, { wildcards: true });
         const sid = `${++this.#lastId}`;
         this.#subscriptions.set(sid, subscription);
-        if (this.online) this.#send(`SUB ${subscription.subject} ${sid}`);
+        if (this.online) this.#sendSubscription(sid, subscription.subject);
         return () => {
             if (this.#subscriptions.delete(sid) && this.online) this.#send(`UNSUB ${sid}`);
         };
@@ -222,6 +239,18 @@ export class Connection extends EventTarget {
     /** @param {string} line */
     #send(line) {
         this.#socket?.send(encode(`${line}\r\n`));
+    }
+
+    /**
+     * The error of a limit names no subscription, so a PING after each one tells which the server has reached.
+     * @param {string} sid
+     * @param {string} subject
+     */
+    #sendSubscription(sid, subject) {
+        const confirm = () => void this.#unconfirmed.shift();
+        this.#unconfirmed.push(sid);
+        this.#send(`SUB ${subject} ${sid}\r\nPING`);
+        this.#pongs.push({ resolve: confirm, reject: confirm });
     }
 
     #ping() {
@@ -317,7 +346,7 @@ export class Connection extends EventTarget {
         await this.#ping();
         this.#send(`SUB ${this.#inbox}.* ${INBOX_SID}`);
         await this.#ping();
-        for (const [sid, { subject }] of this.#subscriptions) this.#send(`SUB ${subject} ${sid}`);
+        for (const [sid, { subject }] of this.#subscriptions) this.#sendSubscription(sid, subject);
         this.forgetDenials();
         this.online = true;
         this.dispatchEvent(new Event('change'));
@@ -336,6 +365,10 @@ export class Connection extends EventTarget {
      * @param {string} text
      */
     #onError(text) {
+        if (/^maximum subscriptions exceeded/i.test(text) && this.#unconfirmed.length > 0) {
+            this.#subscriptions.get(this.#unconfirmed[0])?.onError(new Error(`The server has refused: ${text}.`));
+            return undefined;
+        }
         const [, action, quoted] =
             /^Permissions Violation for (Publish|Subscription) to "((?:[^"\\]|\\.)*)"/.exec(text) ?? [];
         if (action === undefined)
@@ -348,8 +381,10 @@ export class Connection extends EventTarget {
                 `You may not subscribe to ${subject}, where replies arrive. Enter an inbox prefix that you may use.`,
             );
         if (action === 'Publish') {
+            const refused = [...this.#requests.values()].filter((r) => r.subject === subject);
             this.#denied.add(subject);
-            this.#requests.forEach((r) => r.subject === subject && r.reject(new PermissionError('publish', subject)));
+            refused.forEach((r) => r.reject(new PermissionError('publish', subject)));
+            if (refused.length === 0) this.#onRefusal?.(new PermissionError('publish', subject));
         } else {
             this.#subscriptions.forEach(
                 (s) => s.subject === subject && s.onError(new PermissionError('subscribe', subject)),

@@ -5,6 +5,12 @@ import { commandLine } from '../text/shell.js';
 import { NoRespondersError, PermissionError } from './connection.js';
 import { header, readHeaders } from './protocol.js';
 
+/** @param {Message} reply A service that listens beside a stream replies too, and often first. */
+export function isPubAck({ data }) {
+    const ack = parseObject(decode(data));
+    return ack?.error?.err_code !== undefined || (ack?.stream !== undefined && ack.seq !== undefined);
+}
+
 export const ERRORS = {
     unavailable: 10008,
     noConsumer: 10014,
@@ -146,11 +152,11 @@ export class JetStream {
     }
 
     /**
-     * Sends a request whose reply is JSON, such as a publish to a stream. In a cluster, it repeats a request that no
+     * Sends a request whose reply is JSON. In a cluster, it repeats a request that no
      * leader has taken.
      * @param {string} subject
      * @param {Bytes} data
-     * @param {{ headers?: Fields, timeout?: number }} [options]
+     * @param {{ headers?: Fields, timeout?: number, accepts?: (reply: Message) => boolean }} [options]
      * @returns {Promise<any>}
      */
     async request(subject, data, options) {
@@ -166,6 +172,16 @@ export class JetStream {
             }
             await new Promise((done) => setTimeout(done, 250));
         }
+    }
+
+    /**
+     * Publishes to a stream, and returns its PubAck.
+     * @param {string} subject
+     * @param {Bytes} data
+     * @param {Fields} headers
+     */
+    store(subject, data, headers) {
+        return this.request(subject, data, { headers, accepts: isPubAck });
     }
 
     /**

@@ -3,7 +3,7 @@ import { concat, decode, encode, randomToken, toBase64Url } from '../text/bytes.
 import { parseObject, stringify } from '../text/json.js';
 import { catchUp, walk } from './browse.js';
 import { NoReplyError, PermissionError } from './connection.js';
-import { ApiError, ERRORS, hasCode, mapSome, token } from './jetstream.js';
+import { ApiError, ERRORS, hasCode, isPubAck, mapSome, token } from './jetstream.js';
 
 /** WebCrypto computes a digest only of bytes that are all in memory. */
 export const OBJECT_MAX = 512 << 20;
@@ -44,10 +44,10 @@ export class ObjectStore {
     }
 
     /**
-     * Returns the subject of an object's record, and the last message on it. nats.js encodes names as Latin-1.
+     * Returns the subjects that an object's record can have, and their last messages. nats.js encodes names as Latin-1.
      * @param {string} name
      */
-    async find(name) {
+    async #recordsOf(name) {
         const { js } = this.#context,
             info = await js.streamInfo(this.stream);
         const forms = [
@@ -55,9 +55,21 @@ export class ObjectStore {
             ...(/^[\0-\xff]*$/.test(name) ? [Uint8Array.from(name, (letter) => letter.charCodeAt(0))] : []),
         ];
         const subjects = [...new Set(forms.map((form) => `$O.${this.bucket}.M.${toBase64Url(form)}`))];
-        const [message, other] = await Promise.all(
-            subjects.map((subject) => js.message(info, { last_by_subj: subject })),
-        );
+        return {
+            subjects,
+            messages: await Promise.all(subjects.map((subject) => js.message(info, { last_by_subj: subject }))),
+        };
+    }
+
+    /**
+     * Returns the subject of an object's record, and the last message on it.
+     * @param {string} name
+     */
+    async find(name) {
+        const {
+            subjects,
+            messages: [message, other],
+        } = await this.#recordsOf(name);
         const last = (other?.seq ?? 0n) > (message?.seq ?? 0n) ? other : message;
         return { subject: last?.subject ?? subjects[0], message: last };
     }
@@ -109,8 +121,12 @@ export class ObjectStore {
                 cancelled.throwIfAborted();
                 const reply = parseObject(
                     decode(
-                        (await nc.request(this.#chunks(record), bytes.subarray(at, at + chunk), { timeout: 60000 }))
-                            .data,
+                        (
+                            await nc.request(this.#chunks(record), bytes.subarray(at, at + chunk), {
+                                timeout: 60000,
+                                accepts: isPubAck,
+                            })
+                        ).data,
                     ),
                 );
                 if (reply?.seq === undefined || reply.error !== undefined)
@@ -208,8 +224,18 @@ export class ObjectStore {
         return bytes;
     }
 
+    /** @param {StoredMessage & { name: string }} row An older record of that name goes first, or it would take its place. */
+    async delete(row) {
+        const { messages } = await this.#recordsOf(row.name);
+        for (const twin of messages) {
+            if (twin !== undefined && twin.seq < row.seq && recordOf(twin) !== undefined)
+                await this.#deleteRecord(twin);
+        }
+        await this.#deleteRecord(row);
+    }
+
     /** @param {StoredMessage} message the record as it was listed */
-    async delete(message) {
+    async #deleteRecord(message) {
         const record = recordOf(message);
         await this.#checkMayPurge(record);
         await this.#write(
@@ -233,12 +259,10 @@ export class ObjectStore {
      */
     #write(subject, record, earlier) {
         return this.#context.js
-            .request(subject, encode(stringify(record)), {
-                headers: [
-                    ['Nats-Rollup', 'sub'],
-                    ['Nats-Expected-Last-Subject-Sequence', `${earlier?.seq ?? 0}`],
-                ],
-            })
+            .store(subject, encode(stringify(record)), [
+                ['Nats-Rollup', 'sub'],
+                ['Nats-Expected-Last-Subject-Sequence', `${earlier?.seq ?? 0}`],
+            ])
             .catch((error) => {
                 throw hasCode(error, ERRORS.wrongSequence, ERRORS.sequenceInFlight) ? new Error(CHANGED) : error;
             });

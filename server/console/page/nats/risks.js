@@ -28,6 +28,8 @@ const HEADLINES = {
  * @typedef {Map<string, Origin>} Origins by the source's key
  */
 
+/** What an empty message counts toward max_bytes in memory. The oldest messages can be far smaller than the average. */
+const MESSAGE_BYTES_MIN = 17;
 const PROBES_MAX = 16;
 const ORIGIN_MS = 2000;
 const FINAL_SWITCHES = ['deny_delete', 'deny_purge', 'allow_msg_ttl', 'allow_msg_schedules'];
@@ -105,7 +107,7 @@ function* capacityRisks({ config: before, state: { messages, bytes } }, after) {
         const removed =
             of === 'max_msgs'
                 ? `${exact(excess)} of its ${all} now`
-                : `${size(excess)} of its ${size(bytes)} now, which is about ${exact(Math.ceil((excess * messages) / (bytes || 1)))} of its ${all}`;
+                : `${size(excess)} of its ${size(bytes)} now, which is up to ${exact(Math.min(messages, Math.ceil(excess / MESSAGE_BYTES_MIN)))} of its ${all}`;
         const instead = starts ? ' At that limit it removes the oldest messages instead of refusing new ones.' : '';
         yield {
             kind: 'removes',

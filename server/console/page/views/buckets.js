@@ -163,7 +163,7 @@ function editKey({ js }, info, { key: given, seen, from, ttl }) {
                             ),
                 async run() {
                     if (isSaved) return `${key} has this value already, as revision ${expected}`;
-                    const { seq } = await js.request(subject, data, { headers }).catch(explainConflict);
+                    const { seq } = await js.store(subject, data, headers).catch(explainConflict);
                     return `${key} was saved as revision ${seq}`;
                 },
             };
@@ -198,9 +198,11 @@ function removeKey({ js }, bucket, last, operation) {
             command: js.command(purges ? 'kv purge' : 'kv del', [bucket, key], { force: true }),
             async run() {
                 await js
-                    .request(js.keySubject(`$KV.${bucket}.${key}`), encode(''), {
-                        headers: purges ? [...headers, ['Nats-Rollup', 'sub']] : headers,
-                    })
+                    .store(
+                        js.keySubject(`$KV.${bucket}.${key}`),
+                        encode(''),
+                        purges ? [...headers, ['Nats-Rollup', 'sub']] : headers,
+                    )
                     .catch(explainConflict);
                 go(address('bucket', { bucket }));
                 return `${key} was ${purges ? 'purged' : 'deleted'}`;

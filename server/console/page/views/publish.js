@@ -1,5 +1,5 @@
 // Publishes, sends requests, and shows the messages of a subscription.
-import { NoRespondersError } from '../nats/connection.js';
+import { NoReplyError, NoRespondersError } from '../nats/connection.js';
 import { checkSubject } from '../nats/protocol.js';
 import { encode } from '../text/bytes.js';
 import { fitsOperand } from '../text/shell.js';
@@ -70,21 +70,25 @@ export function publishAction(context, start) {
                     : js.command(name, [subject], { ...options, 'force-stdin': kind === 'trace' }, data),
                 async run() {
                     answer.replaceChildren();
+                    nc.forgetDenials();
                     if (kind === 'trace') return showTrace(context, { subject, headers, data }, answer);
                     if (kind === 'publish')
-                        return nc.publish({ subject, headers, data }).then(() => `Published to ${subject}`);
+                        return nc
+                            .attempt(() => nc.publish({ subject, headers, data }))
+                            .then(() => `Published to ${subject}`);
                     if (kind === 'stream') {
-                        const ack = await js.request(subject, data, { headers }).catch((error) => {
-                            throw error instanceof NoRespondersError
-                                ? new Error(`No stream stores ${subject}.`)
-                                : error;
-                        });
-                        if (ack.seq === undefined)
-                            throw new Error(`A subscriber of ${subject} has replied, and not a stream.`);
+                        const ack = await nc
+                            .attempt(() => js.store(subject, data, headers))
+                            .catch((error) => {
+                                if (error instanceof NoRespondersError) throw new Error(`No stream stores ${subject}.`);
+                                throw error instanceof NoReplyError
+                                    ? new NoReplyError(`No stream has acknowledged the message. ${error.message}`)
+                                    : error;
+                            });
                         return `Stored in ${ack.stream} as message ${ack.seq}${ack.duplicate ? ' (a duplicate)' : ''}`;
                     }
                     const began = performance.now(),
-                        reply = await nc.request(subject, data, { headers });
+                        reply = await nc.attempt(() => nc.request(subject, data, { headers }));
                     answer.append(
                         h(
                             'div',
@@ -203,6 +207,7 @@ function watch({ nc }, subject, signal, box) {
     signal.addEventListener('abort', () => {
         clearInterval(timer);
         unsubscribe();
+        messages = newest([...fresh, ...messages]);
         draw();
     });
     draw();

@@ -37,6 +37,28 @@ export default {
         await holds(site, 'S', 500);
     },
 
+    async 'a lower size announces a bound, although the oldest messages are the small ones'(user, site) {
+        await site.run('midge stream add S');
+        await site.fill(1000, () => 'S', (i) => 'x'.repeat(i <= 800 ? 20 : 2000));
+        await user.go('stream', { stream: 'S' });
+        await user.click('Edit');
+        await user.fill({ max_bytes: '400KB' });
+        await user.sees('up to 1,000 of its 1,000 messages', 'dialog');
+        await user.click('Cancel');
+    },
+
+    async 'a deleted object does not return with its older contents'(user, site) {
+        await site.run('midge object add files');
+        await store(site, 'Lübeck.txt', 'old');
+        const record = { name: 'Lübeck.txt', bucket: 'files', nuid: 'n', size: 0, chunks: 0 };
+        await site.put(`$O.files.M.${btoa(record.name).replaceAll('/', '_').replaceAll('+', '-')}`, JSON.stringify(record));
+        await user.go('store', { bucket: 'files' });
+        await user.click('Delete', 'Lübeck.txt');
+        await user.commit('Delete', 'was deleted', 'Lübeck.txt');
+        await user.sees('No objects yet');
+        await holds(site, 'OBJ_files', 2);
+    },
+
     async 'a purge and a deletion count, and spare a stream that was created again'(user, site) {
         await site.run(`midge stream add S --subjects 's.*' && midge pub -Jq s.a m --count 3 && midge pub -Jq s.b m --count 2`);
         await user.go('stream', { stream: 'S' });
