@@ -290,6 +290,26 @@ static void a_long_log_waits_for_who_catches_up(void)
     stop(&w);
 }
 
+/* The follower's own catch-up has put off the first attempt, and it would get the old log. */
+static void a_returning_follower_does_not_wait_for_the_next_attempt(void)
+{
+    static struct world w;
+    struct replica *r = &w.replicas[1];
+    start(&w, "\"subjects\":[\"s.*\"]");
+    put_many(&w, 1, NULL);
+    fill(&w, 10);
+    unsigned n = r->snapshots;
+    r->busy = true;
+    stream_group_compact_soon(r->group, true);
+    pass(&w, 1);
+    CU_ASSERT_EQUAL(r->snapshots, n);
+    r->busy = false;
+    stream_group_compact_soon(r->group, true);
+    pass(&w, 1);
+    CU_ASSERT_EQUAL(r->snapshots, n + 1);
+    stop(&w);
+}
+
 /* What the log forgets must be safe in the store. */
 static void a_draft_waits_until_the_store_is_durable(void)
 {
@@ -358,6 +378,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_state_is_tried_again_and_then_forced),
     UNIT_TEST(after_a_rest_nothing_is_replayed),
     UNIT_TEST(a_long_log_waits_for_who_catches_up),
+    UNIT_TEST(a_returning_follower_does_not_wait_for_the_next_attempt),
     UNIT_TEST(a_draft_waits_until_the_store_is_durable),
     UNIT_TEST(a_draft_is_not_saved_when_the_store_has_lost_something),
 };
