@@ -147,7 +147,9 @@ static void log_in(struct client *c, slice authorization)
     said.verbose = said.pedantic = false;
     h->authorization = must_text(authorization.ptr, authorization.len);
     h->authorization_len = authorization.len;
-    if (http_credentials_read(authorization, room, &said))
+    const bool is_understood = http_credentials_read(authorization, room, &said);
+    h->user = must_text(slice_ptr(said.user), said.user.len);
+    if (is_understood)
         client_login(c, &said);
     else
         http_refuse(c, (struct http_response){.status = 401},
@@ -199,8 +201,8 @@ static void read_head(struct client *c, slice *in)
         log_in(c, r->authorization);
     if (c->conn.closing || c->conn.parked > 0)
         return;
-    http_headers_end(&r->headers, client_account(c)->name,
-                     c->stamp != NULL ? slice_str(c->stamp) : SLICE_EMPTY, r->subject_len, &h->message);
+    http_headers_end(&r->headers, client_account(c)->name, slice_str(c->stamp != NULL ? c->stamp : h->user),
+                     r->subject_len, &h->message);
     r->hdr_len = h->message.len - r->subject_len;
     if (!has_room(c, r->length))
         return;
@@ -335,6 +337,7 @@ static void on_free(struct client *c)
     struct http *h = http_of(c);
     free(h->message.ptr);
     free(h->authorization);
+    free(h->user);
     free(h);
 }
 

@@ -36,6 +36,7 @@ struct http {
     struct http_inbox *inbox; /* NULL until a request needs a reply */
     char *authorization;      /* what the client has logged in with; NULL before the login */
     size_t authorization_len;
+    char *user;   /* the user in `authorization`, which names the sender if its login has no verified name */
     slice unread; /* While the client closes: the input with which the listener goes on. */
     bool has_unread_input;
     char error[HTTP_CAUSE_MAX]; /* the text of the last -ERR that a NATS client would have got */

@@ -123,6 +123,28 @@ static void test_a_key_belongs_to_one_sender_and_subject(void)
     finish();
 }
 
+static void test_senders_with_one_token_differ_by_their_user(void)
+{
+    static const char *const logins[] = {"Basic YTpz", "Basic Yjpz", "Basic YTpz"}; /* a:s and b:s */
+    char first[512] = "";
+    start(LISTEN HTTP("") "authorization { token: s }");
+    struct sim_client *reader = sim_client_new(server, false);
+    sim_client_send(reader,
+                    "CONNECT {\"auth_token\":\"s\",\"headers\":true,\"verbose\":false}\r\nSUB a 1\r\n");
+    (void)sim_client_sync(reader);
+    for (size_t i = 0; i < COUNT(logins); i++) {
+        CU_ASSERT_EQUAL(post("/a?mode=publish",
+                             token_format("Authorization: %s\r\nIdempotency-Key: 1\r\n", logins[i]), ""),
+                        202);
+        const char *id = strstr(sim_client_sync(reader), "Nats-Msg-Id: ");
+        CU_ASSERT_PTR_NOT_NULL_FATAL(id);
+        if (i == 0)
+            snprintf(first, sizeof first, "%.*s", (int)strcspn(id, "\r"), id);
+        CU_ASSERT_EQUAL(strncmp(id, first, strlen(first)) == 0, i != 1);
+    }
+    end();
+}
+
 static void test_the_configuration_names_the_id_and_prefixes(void)
 {
     begin(LISTEN JETSTREAM HTTP("http_publish_headers: [\"X-GitHub-*\", X-Hub-, Nats-Msg-Id]\n"
@@ -634,6 +656,7 @@ static void test_a_sender_that_retries_has_each_event_once(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(test_the_response_is_the_puback),
     UNIT_TEST(test_a_key_belongs_to_one_sender_and_subject),
+    UNIT_TEST(test_senders_with_one_token_differ_by_their_user),
     UNIT_TEST(test_the_configuration_names_the_id_and_prefixes),
     UNIT_TEST(test_a_cloud_event_keeps_its_attributes),
     UNIT_TEST(test_the_first_request_has_the_errors_of_later_ones),
