@@ -62,11 +62,32 @@ static void find_places(const struct opt_jetstream *js, struct places *p)
     add_lasting(p, home, ".local/state/midge");
 }
 
+/* Returns whether TMPDIR was set for this run, as by a test script, and not for the whole login. */
+static bool has_own_tmpdir(void)
+{
+    static const char *const shared[] = {"/tmp", "/var/tmp", "/usr/tmp", "/dev/shm"};
+    const char *tmp = variable("TMPDIR"), *home = variable("HOME"), *runtime = variable("XDG_RUNTIME_DIR");
+    char dir[DISK_PATH_MAX], own[DISK_PATH_MAX];
+    if (tmp == NULL)
+        return false;
+    snprintf(dir, sizeof dir, "%s", tmp);
+    for (size_t n = strlen(dir); n > 1 && dir[n - 1] == '/'; n--)
+        dir[n - 1] = '\0';
+    for (size_t i = 0; i < sizeof shared / sizeof shared[0]; i++) {
+        if (strcmp(dir, shared[i]) == 0)
+            return false;
+    }
+    /* pam_tmpdir and systemd name a login's directory by the user's ID, as in /tmp/user/1000. */
+    const size_t len = strlen(dir), tail = (size_t)snprintf(own, sizeof own, "/user/%u", (unsigned)getuid());
+    if ((len >= tail && strcmp(dir + len - tail, own) == 0) || (runtime != NULL && strcmp(dir, runtime) == 0))
+        return false;
+    return home == NULL || !files_path(own, home, "tmp") || strcmp(dir, own) != 0;
+}
+
 static bool prefers_temporary(struct disk *d)
 {
-    return variable("TMPDIR") != NULL || exists(d, "/tmp/nats") || variable("container") != NULL ||
-           variable("KUBERNETES_SERVICE_HOST") != NULL || exists(d, "/.dockerenv") ||
-           exists(d, "/run/.containerenv");
+    return has_own_tmpdir() || variable("container") != NULL || variable("KUBERNETES_SERVICE_HOST") != NULL ||
+           exists(d, "/.dockerenv") || exists(d, "/run/.containerenv");
 }
 
 /* A directory on a volume that is not mounted is chosen too, so that the start fails. The store may be on

@@ -4,6 +4,8 @@
 #include "sim/sim_disk.h"
 #include "unit.h"
 
+#include <unistd.h>
+
 #define LASTING "/home/u/.local/state/midge"
 
 static struct sched *sched;
@@ -51,9 +53,6 @@ static void the_temporary_directory_stays_where_users_rely_on_it(void)
     setenv("TMPDIR", "/scratch", 1);
     end_with("/scratch/nats");
     begin();
-    sim_disk_mkdirs(disk, "/tmp/nats");
-    end_with("/tmp/nats");
-    begin();
     sim_disk_mkdirs(disk, "/.dockerenv");
     end_with("/tmp/nats");
     begin();
@@ -62,6 +61,25 @@ static void the_temporary_directory_stays_where_users_rely_on_it(void)
     begin();
     sim_disk_fail(disk, (struct sim_disk_rule){.ops = SIM_OP(SIM_MKDIR), .error = -EROFS});
     end_with("/tmp/nats");
+}
+
+static void a_directory_of_the_whole_login_gets_no_store(void)
+{
+    char own[64];
+    snprintf(own, sizeof own, "/tmp/user/%u/", (unsigned)getuid());
+    const char *const dirs[] = {"/tmp", "/tmp/", "/var/tmp", own};
+    for (size_t i = 0; i < sizeof dirs / sizeof dirs[0]; i++) {
+        begin();
+        setenv("TMPDIR", dirs[i], 1);
+        end_with(LASTING);
+    }
+    begin();
+    sim_disk_mkdirs(disk, "/tmp/nats");
+    end_with(LASTING);
+    begin();
+    setenv("TMPDIR", "/var/tmp", 1);
+    sim_disk_mkdirs(disk, "/var/tmp/nats/jetstream/$G");
+    end_with("/var/tmp/nats");
 }
 
 static void an_existing_store_is_used(void)
@@ -89,6 +107,7 @@ static void two_stores_are_an_error(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(a_new_store_is_lasting),
     UNIT_TEST(the_temporary_directory_stays_where_users_rely_on_it),
+    UNIT_TEST(a_directory_of_the_whole_login_gets_no_store),
     UNIT_TEST(an_existing_store_is_used),
     UNIT_TEST(two_stores_are_an_error),
 };
