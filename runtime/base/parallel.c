@@ -1,13 +1,27 @@
 #include "base/parallel.h"
 
 #include <pthread.h>
+#include <sys/resource.h>
+
+/* A stack counts in full toward RLIMIT_AS and RLIMIT_DATA, and the C library keeps it for the next thread. So
+ * each thread needs this much of such a limit. */
+#define LIMIT_PER_THREAD ((rlim_t)64 << 20)
+
+static size_t most_threads(void)
+{
+    struct rlimit space = {RLIM_INFINITY, 0}, data = space;
+    (void)getrlimit(RLIMIT_AS, &space); /* A failure leaves no limit. */
+    (void)getrlimit(RLIMIT_DATA, &data);
+    const rlim_t most = (space.rlim_cur < data.rlim_cur ? space.rlim_cur : data.rlim_cur) / LIMIT_PER_THREAD;
+    return most < PARALLEL_MAX ? (size_t)most : PARALLEL_MAX;
+}
 
 void parallel_run(void *(*fn)(void *ctx), void *ctx, size_t count)
 {
     pthread_t threads[PARALLEL_MAX];
+    const size_t most = count > 1 ? most_threads() : 0;
     size_t started = 0;
-    while (started + 1 < count && started < PARALLEL_MAX &&
-           pthread_create(&threads[started], NULL, fn, ctx) == 0)
+    while (started + 1 < count && started < most && pthread_create(&threads[started], NULL, fn, ctx) == 0)
         started++;
     fn(ctx);
     while (started > 0)

@@ -10,7 +10,7 @@
 enum { PARALLEL_MAX = 32 };
 
 /* Calls `fn` once on the calling thread, and once on each of `count` - 1 new threads, of which there are at
- * most PARALLEL_MAX. Returns after all calls have ended. A thread that cannot be created makes no call. */
+ * most PARALLEL_MAX, and fewer under `ulimit -d` or `-v`. Returns after all calls have ended. */
 void parallel_run(void *(*fn)(void *ctx), void *ctx, size_t count);
 
 #endif

@@ -218,6 +218,19 @@ def restart_after_failure():
             assert acknowledged > 200 and acknowledged <= server.stored() <= acknowledged + 1
 
 
+def restart_under_the_same_limit():
+    """A start after a kill syncs the files of all streams, for which it would like many threads."""
+    def limit():
+        resource.setrlimit(resource.RLIMIT_DATA, (100 * MIB, 100 * MIB))
+    with tempfile.TemporaryDirectory() as directory:
+        for turn in range(4):
+            with Server(directory, limit) as server:
+                assert server.admin.request("$JS.API.INFO", b"")["streams"] == turn * 30
+                for i in range(turn * 30, turn * 30 + 30 if turn < 3 else 0):
+                    server.admin.request(f"$JS.API.STREAM.CREATE.S{i}", b'{"name":"S%d"}' % i)
+                    assert server.admin.request(f"S{i}", b"x")["seq"] == 1
+
+
 def main():
     limits = {"ulimit -v": lambda: resource.setrlimit(resource.RLIMIT_AS, (256 * MIB, 256 * MIB)),
               "ulimit -d": lambda: resource.setrlimit(resource.RLIMIT_DATA, (192 * MIB, 192 * MIB))}
@@ -227,6 +240,7 @@ def main():
     cases = {f"{name}: {flood.__name__}": lambda f=flood, limit=limit: survives(f, limit)
              for name, limit in limits.items() for flood in floods}
     cases["restart_after_failure"] = restart_after_failure
+    cases["restart_under_the_same_limit"] = restart_under_the_same_limit
     passed = failed = 0
     for name, case in cases.items():
         if os.environ.get("ONLY", "") not in name:
