@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
+#include <sys/statvfs.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
@@ -47,7 +48,11 @@ static int sync_all(struct file_system *f, size_t fsyncs)
     blocking_sync("syncfs");
     if (dirty_kib() / KIB_PER_FSYNC > fsyncs)
         return -EAGAIN;
-    return syncfs(posix_of(f)->fd) == 0 && fsync(posix_of(f)->fd) == 0 ? 0 : -errno;
+    struct statvfs after;
+    if (syncfs(posix_of(f)->fd) != 0 || fsync(posix_of(f)->fd) != 0 || fstatvfs(posix_of(f)->fd, &after) != 0)
+        return -errno;
+    /* Btrfs turns read-only when a transaction aborts. Both calls then write nothing, and succeed. */
+    return after.f_flag & ST_RDONLY ? -EROFS : 0;
 }
 
 static bool has_path(struct file_system *f, const char *path)
