@@ -2,12 +2,14 @@
  *
  * The *headroom* is free space that new messages may not take. Other programs ignore that, so a *reserve*
  * file holds more space, and is deleted when half of the headroom is gone. The file has no content, only
- * allocated blocks. All functions may be called on any thread. */
+ * allocated blocks. Such a program soon takes that space too, so a second file stays until the next start,
+ * which needs room to replay the journal after a power cut. All functions may be called on any thread. */
 #include "store/files.h"
 #include "store/room.h"
 #include "store/storage_private.h"
 
 #define RESERVE_FILE     "midge.reserve"
+#define START_FILE       "midge.reserve.start" /* It has half the size of the reserve. */
 #define HEADROOM_MAX     (UINT64_C(64) << 20)
 #define HEADROOM_PART    8                     /* On a small disk, the headroom is 1/8 of the disk. */
 #define RESERVE_PART     4                     /* The reserve is 1/4 of the headroom. */
@@ -15,24 +17,31 @@
 #define SCARCE_BELOW     4                     /* Space is scarce below this many headrooms. */
 #define AMPLE_FREE_BYTES (UINT64_C(256) << 30) /* With this many free bytes, no reserve is taken. */
 
-void storage_drop_reserve(struct storage *st)
+static void drop_file(struct storage *st, const char *name)
 {
     char path[DISK_PATH_MAX];
-    if (st->opt.keeps_room && files_path(path, st->dir, RESERVE_FILE))
+    if (st->opt.keeps_room && files_path(path, st->dir, name))
         (void)disk_unlink(st->opt.disk, path); /* A file that stays becomes the next reserve. */
     st->has_reserve = false;
 }
 
-/* A file system that cannot allocate ahead leaves the file empty. The headroom still applies there. */
-static void take_reserve(struct storage *st, uint64_t size)
+void storage_drop_reserve(struct storage *st)
+{
+    drop_file(st, RESERVE_FILE);
+    drop_file(st, START_FILE);
+}
+
+/* Returns whether the file has its space. A file system that cannot allocate ahead leaves it empty, which
+ * counts too. The headroom still applies there. */
+static bool take_file(struct storage *st, const char *name, uint64_t size)
 {
     char path[DISK_PATH_MAX];
     struct disk_file *f;
-    if (!files_path(path, st->dir, RESERVE_FILE) ||
-        disk_open(st->opt.disk, path, DISK_WRITE | DISK_CREATE, &f) < 0)
-        return;
-    st->has_reserve = !files_full(files_rc(disk_reserve(f, size)));
+    if (!files_path(path, st->dir, name) || disk_open(st->opt.disk, path, DISK_WRITE | DISK_CREATE, &f) < 0)
+        return false;
+    const bool is_taken = !files_full(files_rc(disk_reserve(f, size)));
     disk_close(f);
+    return is_taken;
 }
 
 static void adjust_reserve(struct storage *st, uint64_t space, uint64_t headroom)
@@ -40,10 +49,11 @@ static void adjust_reserve(struct storage *st, uint64_t space, uint64_t headroom
     if (atomic_exchange(&st->adjusts_reserve, true))
         return;
     if (st->has_reserve && space < headroom / 2) {
-        storage_drop_reserve(st);
+        drop_file(st, RESERVE_FILE);
         storage_warn(st, "JetStream has released its reserve of space: the disk of \"%s\" is full", st->dir);
     } else if (!st->has_reserve && space >= headroom && space < AMPLE_FREE_BYTES) {
-        take_reserve(st, headroom / RESERVE_PART);
+        st->has_reserve = take_file(st, RESERVE_FILE, headroom / RESERVE_PART);
+        (void)take_file(st, START_FILE, headroom / RESERVE_PART / 2); /* A start tries without it too. */
     }
     st->adjusts_reserve = false;
 }

@@ -220,16 +220,29 @@ static void replay_of_an_unsynced_edit_tears_no_file(void)
     rig_close(&rig);
 }
 
+/* A real file system commits an allocation within seconds, but the simulated one forgets it at a power cut.
+ */
+static void keep_allocation(const char *path, uint64_t size)
+{
+    struct disk_file *f;
+    CU_ASSERT_EQUAL_FATAL(disk_open(sim_disk_base(disk(0)), path, DISK_WRITE, &f), 0);
+    CU_ASSERT(disk_reserve(f, size) == 0 && disk_sync_dir(sim_disk_base(disk(0)), "/data/jetstream") == 0);
+    disk_close(f);
+}
+
 static void server_starts_on_a_full_disk(void)
 {
-    enum { POWER_CUT, KILL, KILL_WITHOUT_RESERVE, CASES };
-    for (uint64_t seed = 1; seed <= unit_amount(12, 6); seed++) {
-        open_small(seed, 1, modes[seed % 2]);
+    enum { POWER_CUT, KILL, KILL_WITHOUT_RESERVE, POWER_CUT_WITHOUT_RESERVE, CASES };
+    for (uint64_t seed = 1; seed <= unit_amount(16, 8); seed++) {
+        open_small(seed, 1, modes[seed / CASES % 2]);
         confirm_changes();
-        if (seed % CASES == KILL_WITHOUT_RESERVE)
+        keep_allocation(ROOT "midge.reserve.start", 0);
+        if (seed % CASES >= KILL_WITHOUT_RESERVE)
             remove_file(ROOT "midge.reserve");
         fill(0);
-        crash(seed % CASES == POWER_CUT ? SIM_END_POWER : SIM_END_KILL);
+        crash(seed % CASES == KILL || seed % CASES == KILL_WITHOUT_RESERVE ? SIM_END_KILL : SIM_END_POWER);
+        keep_allocation(ROOT "midge.reserve.start", CAPACITY / 64);
+        fill(0); /* The other program also takes what the crash has freed. */
         rig_start(&rig, 0);
         CU_ASSERT(has_changes());
         sim_disk_limit(disk(0), 0, 0);
