@@ -492,7 +492,50 @@ static void test_an_erase_deletes_the_damaged_copy(void)
     stop(&r);
 }
 
+/* Large messages bypass the journal. Zeros replace a page of the second of four, which were stored at once,
+ * or over seconds. */
+static void test_a_hole_in_the_last_write_is_no_loss(void)
+{
+    enum { SIZE = 600000 };
+    static const uint8_t zeros[DISK_PAGE];
+    static uint8_t body[SIZE];
+    memset(body, 'x', SIZE);
+    for (int64_t seconds = 0; seconds <= 2; seconds += 2) {
+        struct rig r;
+        struct disk_file *f;
+        uint64_t seq;
+        start(&r, 1);
+        r.o.block_size = 8 * SIZE;
+        r.o.sync = STORE_SYNC_ALWAYS;
+        up(&r);
+        put(&r, "a");
+        CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
+        for (int i = 0; i < 3; i++) {
+            const struct store_append a = {.ts = NOW + i * seconds * INT64_C(1000000000),
+                                           .subject = SLICE_LIT("b"),
+                                           .data = slice_make(body, SIZE)};
+            CU_ASSERT_EQUAL(store_append(r.s, &a, a.ts, &seq), STORE_OK);
+        }
+        CU_ASSERT_EQUAL(store_commit(r.s), STORE_OK);
+        storage_run(r.storage);
+        storage_run_bulk(r.storage);
+        sim_disk_kill(r.sim);
+        down(&r);
+        sim_disk_start(r.sim);
+        CU_ASSERT_EQUAL_FATAL(disk_open(r.disk, "/js/S/msgs/1.blk", DISK_WRITE, &f), 0);
+        CU_ASSERT_EQUAL(disk_pwrite(f, zeros, sizeof zeros, DISK_PAGE), sizeof zeros);
+        disk_close(f);
+        up(&r);
+        CU_ASSERT_TRUE(has(&r, 1) && !has(&r, 2) && exists(&r, "/js/S/msgs/1.blk.damaged"));
+        CU_ASSERT_EQUAL(has(&r, 3), seconds > 0);
+        CU_ASSERT_EQUAL(r.lost_first, seconds > 0 ? 2 : 0);
+        stop(&r);
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(test_a_hole_in_the_last_write_is_no_loss),
+
     UNIT_TEST(test_damage_at_the_end_of_an_older_segment),
     UNIT_TEST(test_damaged_last_is_not_used_again),
     UNIT_TEST(test_damage_is_not_handed_on),

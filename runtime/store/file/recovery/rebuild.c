@@ -12,6 +12,7 @@
  * the acknowledged messages that they name would be gone without a replacement. */
 #include "store/file/recovery/recovery.h"
 
+#include "base/duration.h"
 #include "store/file/load/salvage.h"
 #include "store/msg_ttl.h"
 
@@ -186,14 +187,36 @@ static enum salvage_rc next_record(struct salvage *s, const struct block *b, str
     return SALVAGE_DAMAGE;
 }
 
+/* Returns whether the records from the hole on were stored within a second, and so can be of one write. `s`
+ * follows the hole. */
+static bool is_one_burst(const struct damage *hole, struct salvage s)
+{
+    struct record r;
+    struct damage d;
+    size_t at;
+    int64_t first = record_peek(s.bytes + hole->at, s.len - hole->at, &r) == RECORD_GOOD ? r.ts : 0;
+    for (enum salvage_rc rc; (rc = salvage_next(&s, &r, &at, &d)) != SALVAGE_END;) {
+        if (rc != SALVAGE_RECORD || r.kind != RECORD_MESSAGE)
+            continue;
+        first = first == 0 ? r.ts : first;
+        if (wrap_sub(r.ts, first) > NS_PER_SECOND)
+            return false;
+    }
+    return true;
+}
+
 /* A mirror or source continues after its last message, so it fetches a gap again only if it ends before it. A
- * replica repairs the gap from its peers. Other streams keep their later messages, because the hole may be
- * damage. */
-static bool ends_at_hole(const struct rebuild *rb, const struct block *b, const struct damage *d)
+ * replica repairs the gap from its peers. Another stream ends at the hole only if one unacknowledged write
+ * explains it. Otherwise it keeps its later messages, because the hole may be damage. `rest` follows the
+ * hole. */
+static bool ends_at_hole(const struct rebuild *rb, const struct block *b, const struct damage *d,
+                         const struct salvage *rest)
 {
     const struct file_store *fs = rb->fs;
-    return fs->is_copy && !fs->repair.has_peers && !b->compressed &&
-           inventory_may_be_unsynced(fs, b->index, d->at, b->last > rb->floor ? b->last : rb->floor);
+    return !fs->repair.has_peers && !b->compressed &&
+           inventory_may_be_unsynced(fs, b->index, d->at, b->last > rb->floor ? b->last : rb->floor) &&
+           (fs->is_copy || (fs->sync != STORE_SYNC_INTERVAL && storage_follows_crash(fs->host.port) &&
+                            is_one_burst(d, *rest)));
 }
 
 /* One pass over a block: check, count, collect subjects and tombstones, find damage. */
@@ -232,7 +255,7 @@ static enum store_rc scan(struct rebuild *rb, struct block *b, struct byte_buf *
         }
         bool is_end = rb->is_last &&
                       (d.tail || (ends_in_zeros(plain->ptr, &d) && !storage_lost_claims(rb->fs->host.port)));
-        if (is_end || (follows_hole && !d.tail && ends_at_hole(rb, b, &d))) {
+        if (is_end || (follows_hole && !d.tail && ends_at_hole(rb, b, &d, &s))) {
             if (!is_end && !rb->damaged) /* The original is kept aside, in case that the hole is damage. */
                 buf_bytes(&rb->sound, plain->ptr, d.at);
             rb->damaged |= !is_end;

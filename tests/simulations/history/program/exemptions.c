@@ -169,9 +169,6 @@ static const struct exemption exemptions[] = {
 
     /* ---- defects, with their IDs in the manual ---- */
 
-    /* DISK-10: A hole in the unacknowledged last write of an origin looks like damage. */
-    {"hole-counts-as-damage", DEFECT, "^[ST] (event|backup): .*is damaged", "",
-     {"^publish <S> (pipelined|fast).*during power_cut_in_write.*inconclusive.*<S> removed a new message"}},
     /* DISK-11: The removal of what a failed creation has left cannot be made durable either. */
     {"failed-creation-comes-back", DEFECT, "^. unhealthy: the list of streams.*'<S>'", CRASH "|^event . (stop|lame_duck)",
      {"^stream <S> .*during (failing|full)_disk.*inconclusive"}},
