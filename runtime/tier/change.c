@@ -33,6 +33,11 @@ static bool has_unsaved_manifest_changes(const struct tier *t)
     return t->saving.saved.all != t->saving.made.all;
 }
 
+static bool is_lower(int64_t limit, int64_t before)
+{
+    return limit > 0 && (before <= 0 || limit < before);
+}
+
 static enum store_rc op_update(struct store *s, const struct store_limits *all, slice meta, int64_t now,
                                size_t budget, struct store_cursor *c)
 {
@@ -45,6 +50,9 @@ static enum store_rc op_update(struct store *s, const struct store_limits *all, 
     if (rc == STORE_OK)
         rc = store_update_piece(t->local, &limits, meta, now, budget, c);
     if (rc == STORE_OK || rc == STORE_MORE) {
+        t->leading.has_lower_limit |= is_lower(all->max_bytes, t->limits.max_bytes) ||
+                                      is_lower(all->max_msgs, t->limits.max_msgs) ||
+                                      is_lower(all->max_age_ns, t->limits.max_age_ns);
         t->limits = *all;
         t->limits.restored = false;
     }

@@ -112,8 +112,16 @@ static bool lists_erased_segment(const struct manifest *m, const struct tier_gar
     return false;
 }
 
-/* Returns true if the object is to be deleted now. Only a reclaim deletes a segment that the stored
- * checkpoint lists, and only if not even a new checkpoint fits into the bucket. */
+/* Returns whether the operator has given the object up, by a reclaim or by a lower limit. A limit does not
+ * stand for removals whose replacements wait for their upload. */
+static bool is_given_up(const struct tier *t, const struct tier_garbage *g)
+{
+    return tier_reclaims(t, g) ||
+           (t->leading.has_lower_limit && t->leading.replaced_after <= t->manifest.uploaded);
+}
+
+/* Returns true if the object is to be deleted now. A segment that the stored checkpoint lists is deleted only
+ * if the operator has given it up, and if not even a new checkpoint fits into the bucket. */
 static bool is_due_for_deletion(const struct tier *t, const struct tier_garbage *g, bool is_full, bool erases)
 {
     if (g->deletions > 0)
@@ -122,7 +130,7 @@ static bool is_due_for_deletion(const struct tier *t, const struct tier_garbage 
     if (g->object.version <= t->manifest.borrowed)
         return false;
     if (g->released == 0)
-        return is_full && t->leading.checkpoint_is_stuck && tier_reclaims(t, g) && !g->object.is_checkpoint &&
+        return is_full && t->leading.checkpoint_is_stuck && is_given_up(t, g) && !g->object.is_checkpoint &&
                !g->replaced;
     int64_t grace = atomic_load(&t->service->grace);
     return g->urgent || is_full || grace == 0 || tier_reclaims(t, g) ||

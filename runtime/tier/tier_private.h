@@ -123,6 +123,8 @@ struct tier_leading {
     /* The size of the last segment if it reached the limit on messages or subjects, and otherwise 0. */
     uint64_t full_size;
     bool checkpoint_is_stuck; /* The put of the last checkpoint failed because the bucket is full. */
+    /* A client has lowered a limit, and no checkpoint has been stored since the limit took effect. */
+    bool has_lower_limit;
     /* The message count, the value of tier.requests and the last sequence at the previous checkpoint. They
      * decide which checkpoints stay for the grace period. */
     uint64_t checkpoint_msgs, checkpoint_requests, checkpoint_last;

@@ -185,6 +185,8 @@ static void job_done(struct tier_job *job)
         tier_note_link(t, &u->claim);
     if (was_put && u->kind == TIER_CHECKPOINT)
         t->leading.checkpoint_is_stuck = !job->ok && job->error.full;
+    if (was_put && u->kind == TIER_CHECKPOINT && job->ok && t->leading.checkpointed == t->changes)
+        t->leading.has_lower_limit = false;
     /* Drop the manifest's frozen clone, because segments that it names may now be deleted early. */
     if (t->leading.checkpoint_is_stuck)
         frozen_drop(&t->leading.frozen);

@@ -4,6 +4,7 @@
 #include "jetstream/assignments/meta_engine.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/group_log/offline.h"
+#include "jetstream/config/tier_settings.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -107,6 +108,30 @@ static enum store_rc apply_to_stream(const struct pass *p, const struct asset_st
     return rc;
 }
 
+/* Only a server can apply the log of a tiered stream. Returns false with a message if one has entries left.
+ */
+static bool check_tiers(struct store_change *c, struct meta_engine *table)
+{
+    for (struct meta_walk w = {.table = table}; meta_walk_next(&w);) {
+        const struct asset_stream *s = w.stream;
+        struct raft_log_reader log;
+        if (!stream_wants_tier(&s->now->config))
+            continue;
+        const bool has_entries =
+            open_log(c, s->now->group.name, &log) == STORE_OK && raft_log_reader_has_next(&log);
+        raft_log_reader_close(&log);
+        if (!has_entries)
+            continue;
+        snprintf(
+            c->err, sizeof c->err,
+            "the tiered stream '%.*s > %.*s' has unapplied changes; start this member in its cluster and "
+            "stop it cleanly, or give them up by removing the directory _js_/%.*s",
+            ROOT_TEXT(s->account), ROOT_TEXT(s->name), ROOT_TEXT(s->now->group.name));
+        return false;
+    }
+    return true;
+}
+
 bool apply_logs(struct store_change *c, void (*warn)(void *ctx, const char *line), void *ctx)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
@@ -118,12 +143,13 @@ bool apply_logs(struct store_change *c, void (*warn)(void *ctx, const char *line
         table == NULL ? STORE_NO_MEMORY : root_replay_groups(c->root, c->found.owner.system_account);
     if (rc == STORE_OK)
         rc = read_table(&p, table);
-    for (struct meta_walk w = {.table = table}; rc == STORE_OK && meta_walk_next(&w);)
+    const bool may_apply = rc == STORE_OK && check_tiers(c, table);
+    for (struct meta_walk w = {.table = table}; may_apply && rc == STORE_OK && meta_walk_next(&w);)
         rc = apply_to_stream(&p, w.stream);
     meta_engine_free(table);
     if (rc != STORE_OK)
         snprintf(c->err, sizeof c->err,
                  "the Raft logs could not be applied (%s); remove the cause and try again",
                  store_rc_text(rc));
-    return rc == STORE_OK;
+    return may_apply && rc == STORE_OK;
 }

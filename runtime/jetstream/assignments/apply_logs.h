@@ -7,8 +7,8 @@
 
 #include "jetstream/directory/changes.h"
 
-/* Fails for an error of the disk or an allocation failure. A log that is damaged or cannot be applied must
- * not prevent a recovery, so `warn` gets a line about it. */
+/* Fails for an error of the disk, an allocation failure, or unapplied entries of a tiered stream. A log that
+ * is damaged must not prevent a recovery, so `warn` gets a line about it. */
 bool apply_logs(struct store_change *, void (*warn)(void *ctx, const char *line), void *ctx);
 
 #endif

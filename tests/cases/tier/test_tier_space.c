@@ -4,6 +4,7 @@
 #include "tier/service_private.h"
 
 #include "cases.h"
+#include "sim/operator_rig.h"
 
 static void old_messages_expire_without_a_download(void)
 {
@@ -110,6 +111,21 @@ static void removals_free_a_full_bucket(void)
             rig_await(r, 0, INFO, "", "\"uploaded_seq\":60,\"pending_bytes\":0,\"checkpointed\":true"));
         rig_close(r);
     }
+}
+
+/* Not even a checkpoint fits. Unlike the limit that it replaces, the lower one is the operator's word. */
+static void a_lower_limit_frees_a_full_bucket(void)
+{
+    open_with(1, GRACEFUL, TIERED);
+    evict(1, 50, 1);
+    evict(51, 60, 1);
+    bucket->faults.quota = sim_bucket_size(bucket) - 1000;
+    NEED(rig_publish(r, 0, 61, 62, 1, 1000) && rig_await(r, 0, INFO, "", "cannot upload"));
+    NEED(rig_expect(r, 0, UPDATE, STREAM "\"max_msgs\":12," TIERED "}", "\"config\""));
+    CU_ASSERT_TRUE(
+        rig_await(r, 0, INFO, "", "\"uploaded_seq\":62,\"pending_bytes\":0,\"checkpointed\":true"));
+    CU_ASSERT(!sim_bucket_contains(bucket, "message-1-") && sim_bucket_contains(bucket, "message-51-"));
+    rig_close(r);
 }
 
 /* The bucket has room for a checkpoint, but not for the new messages that replace the old ones. */
@@ -338,7 +354,24 @@ static void a_recall_waits_for_room_and_says_so(void)
     rig_close(r);
 }
 
+static void make_single_skips_no_log_of_a_tiered_stream(void)
+{
+    static struct operator_rig o;
+    open_with(3, TIER, "\"num_replicas\":3," TIERED);
+    evict(1, 5, 1);
+    rig_kill(r, 0);
+    o.rig = *r;
+    CU_ASSERT_FALSE(operator_change(&o, 0, operator_make_single, NULL, 0));
+    rig_start(r, 0);
+    NEED(rig_await_copy(r, 0, 5));
+    rig_stop(r, 0);
+    CU_ASSERT_TRUE(operator_change(&o, 0, operator_make_single, NULL, 0));
+    rig_close(r);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(make_single_skips_no_log_of_a_tiered_stream),
+
     UNIT_TEST(an_idle_stream_yields_to_writes),
     UNIT_TEST(a_recall_waits_for_room_and_says_so),
     UNIT_TEST(a_damaged_segment_holds_up_no_other_erase),
@@ -355,6 +388,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_jump_of_the_clock_does_not_shorten_the_grace_period),
     UNIT_TEST(a_clock_that_is_set_back_does_not_keep_messages_on_the_disk),
     UNIT_TEST(removals_free_a_full_bucket),
+    UNIT_TEST(a_lower_limit_frees_a_full_bucket),
     UNIT_TEST(a_stuck_stream_holds_up_no_other),
     UNIT_TEST(the_cache_yields_to_writes),
 };
