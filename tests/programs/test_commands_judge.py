@@ -187,7 +187,8 @@ def test_an_origin_that_cannot_be_seen_gets_a_question(p):
     p.serve(JETSTREAM)
     run = attempt(p, "stream", "add", "S", "--source", "JOBS@far", answer="n")
     assert run.returncode == 1 and "no info about JOBS" in run.stderr, run
-    p.run("stream", "add", "S", "--source", "JOBS@far")
+    assert "max_msgs may discard" in p.run("stream", "add", "S", "--source", "JOBS@far", "--max-msgs", "1", code=USAGE)
+    p.run("stream", "add", "S", "--source", "JOBS@far", "--max-age", "720h")
 
 
 if __name__ == "__main__":

@@ -372,12 +372,15 @@ static void add_new_source_risks(struct risks *r, const struct config_changes *c
     slice origin = copies_request(source, "STREAM.INFO", SLICE_EMPTY), name = json_get_text(source, "name");
     bool known = origin.len > 0 && api_error(origin) == 0;
     long long held = json_get_int(info, "state.messages"), offered = json_get_int(origin, "state.messages");
+    /* A limit of size or age is usual for a site that is set up before its link, and discards nothing soon.
+     */
+    const bool counts = overflows(c->after, INT64_MAX, 0);
     if (!known && !replaces && api_error(origin) != API_STREAM_NOT_FOUND)
         add_risk(
-            r, RISK_UNKNOWN,
+            r, counts ? RISK_REMOVES : RISK_UNKNOWN,
             "this user gets no info about %.*s; if that is a work queue or an interest stream, it loses the "
-            "messages for which no consumer waits",
-            CLI_S(name));
+            "messages for which no consumer waits%s",
+            CLI_S(name), counts ? ", and max_msgs may discard them here" : "");
     if (known ? offered == 0 : !replaces || api_error(origin) == API_STREAM_NOT_FOUND)
         return;
     slice amount = known ? cli_format("up to %lld messages", offered) : SLICE_LIT("the messages");
