@@ -11,7 +11,6 @@
 #include "delivery/receivers.h"
 #include "delivery/reply_notes.h"
 #include "delivery/mapped_reply.h"
-#include "interest/shared_queue.h"
 
 #include <stdlib.h>
 
@@ -337,65 +336,6 @@ static uint32_t deliver_to_group(struct delivery *d, struct origin *from, const 
     return choose_remote(d, last_resort != NULL ? last_resort : gateway != NULL ? gateway : denied);
 }
 
-/* ---- NATS queue groups that join an MQTT shared subscription (shared_queue.h) ---- */
-
-static bool has_both_kinds(const struct sublist_result *r)
-{
-    for (uint32_t i = 1; i < r->group_count; i++) {
-        if (shared_queue_is(r->groups[i].queue) != shared_queue_is(r->groups[0].queue))
-            return true;
-    }
-    return false;
-}
-
-static bool has_subject(const struct sublist_group *g, slice subject)
-{
-    for (uint32_t i = 0; i < g->count; i++) {
-        if (slice_eq(sub_subject(g->members[i]), subject))
-            return true;
-    }
-    return false;
-}
-
-/* Returns the shared subscription with the name and a subject of the NATS group `g`, or NULL. Of several,
- * every server chooses the same. */
-static const struct sublist_group *shared_partner(const struct sublist_result *r,
-                                                  const struct sublist_group *g)
-{
-    const struct sublist_group *found = NULL;
-    for (uint32_t i = 0; i < r->group_count; i++) {
-        const struct sublist_group *other = &r->groups[i];
-        if (other != g && slice_eq(shared_queue_name(other->queue), g->queue) &&
-            (found == NULL || slice_cmp(other->queue, found->queue) < 0) &&
-            has_subject(g, sub_subject(other->members[0])))
-            found = other;
-    }
-    return found;
-}
-
-/* Serves each NATS group and its shared subscription as one group, and marks both in `joined`. */
-static uint32_t deliver_to_pairs(struct delivery *d, struct origin *from, const struct sublist_result *r,
-                                 bool *joined, struct message *m)
-{
-    uint32_t n = 0;
-    for (uint32_t i = 0; i < r->group_count; i++) {
-        const struct sublist_group *g = &r->groups[i];
-        const struct sublist_group *shared = shared_queue_is(g->queue) ? NULL : shared_partner(r, g);
-        if (shared == NULL || (!must_serve_group(from, g->queue) && !must_serve_group(from, shared->queue)))
-            continue;
-        if (mqtt_copy_exists(from, m))
-            mqtt_warn(d->host, d->account, MQTT_WARN_MIXED_GROUP, m->subject);
-        uint32_t count = g->count + shared->count;
-        struct sub **members = must_malloc(count * sizeof(struct sub *));
-        memcpy(members, g->members, g->count * sizeof(struct sub *));
-        memcpy(members + g->count, shared->members, shared->count * sizeof(struct sub *));
-        n += deliver_to_group(d, from, &(struct sublist_group){g->queue, members, count}, m);
-        joined[i] = joined[shared - r->groups] = true;
-        free(members);
-    }
-    return n;
-}
-
 /* ---- publish ---- */
 
 static uint32_t deliver_plain(struct delivery *d, struct origin *from, const struct sublist_result *r,
@@ -450,15 +390,10 @@ static __attribute__((noinline)) uint32_t deliver_groups(struct delivery *d, str
 {
     const struct sublist_result *r = &d->levels[d->depth].result;
     uint32_t n = 0;
-    bool *joined = has_both_kinds(r) ? must_calloc(r->group_count, sizeof *joined) : NULL;
-    if (joined != NULL)
-        n = deliver_to_pairs(d, from, r, joined, m);
     for (uint32_t i = 0; i < r->group_count; i++) {
-        if ((joined == NULL || !joined[i]) && must_serve_group(from, r->groups[i].queue) &&
-            !asks_for_numbers(&r->groups[i]))
+        if (must_serve_group(from, r->groups[i].queue) && !asks_for_numbers(&r->groups[i]))
             n += deliver_to_group(d, from, &r->groups[i], m);
     }
-    free(joined);
     return n;
 }
 

@@ -5,8 +5,6 @@
 static const char *const texts[MQTT_WARNINGS] = {
     [MQTT_WARN_ARRIVAL] = "that arrive without their stored copy have QoS 0, so offline sessions miss them. "
                           "Import, map or publish \"$MQTT.msgs.SUBJECT\" too",
-    [MQTT_WARN_MIXED_GROUP] =
-        "can reach both a NATS and an MQTT member of a group. Keep each group to one protocol",
 };
 
 void mqtt_warnings_enable(struct account *a)

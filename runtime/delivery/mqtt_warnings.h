@@ -9,8 +9,6 @@
 
 enum mqtt_warning {
     MQTT_WARN_ARRIVAL, /* A message of QoS 1 or 2 has no stored copy (mqtt_copy.h). */
-    /* A message goes both to a NATS queue group and to the shared subscription that this group has joined. */
-    MQTT_WARN_MIXED_GROUP,
     MQTT_WARNINGS
 };
 
