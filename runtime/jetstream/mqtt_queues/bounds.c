@@ -15,9 +15,6 @@
 #define ROUND_PAUSE           (2 * QUEUES_MS)
 #define NOTHING_TO_DROP_PAUSE (100 * QUEUES_MS)
 
-/* The limit of a forwarding queue, which also gives way in a store that is nearly full. */
-#define FORWARDED_MAX (UINT64_C(1) << 30)
-
 /* A new message is written this many times: to the Raft log, the journal and the store. */
 enum { DISK_COPIES = 3 };
 
@@ -116,8 +113,6 @@ static const char *exceeded(const struct queues *t, const struct queue *q, uint6
         waiting -= spared < waiting ? spared : waiting;
         bytes = waiting * average;
     }
-    if (queue_forwards(q) && bytes > FORWARDED_MAX)
-        return "it holds 1 GiB";
     if (l->messages > 0 && waiting > l->messages && !queue_forwards(q))
         return "max_queued_messages is reached";
     if (l->bytes > 0 && bytes > l->bytes && !queue_forwards(q))

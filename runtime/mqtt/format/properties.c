@@ -3,6 +3,7 @@
 #include "base/must.h"
 #include "delivery/api_guard.h"
 #include "mqtt/format/topic.h"
+#include "codec/utf8.h"
 #include <inttypes.h>
 #include <midge/base64.h>
 #include <midge/headers.h>
@@ -37,13 +38,41 @@ static void put_line(struct codec_out *out, slice name, slice value)
     codec_out_put(out, SLICE_LIT("\r\n"));
 }
 
-static void put_base64_line(struct codec_out *out, const char *name_and_colon, slice bytes)
+static void put_base64(struct codec_out *out, const char *prefix, slice bytes)
 {
-    codec_out_put(out, slice_str(name_and_colon));
+    codec_out_put(out, slice_str(prefix));
     uint8_t *room = codec_out_room(out, codec_base64_size(bytes.len, CODEC_BASE64_STD));
     if (room != NULL)
         codec_base64_encode(bytes, CODEC_BASE64_STD, room);
+}
+
+static void put_base64_line(struct codec_out *out, const char *prefix, slice bytes)
+{
+    put_base64(out, prefix, bytes);
     codec_out_put(out, SLICE_LIT("\r\n"));
+}
+
+/* Returns whether the text has no control character and no Unicode non-character, for which a receiver may
+ * disconnect (MQTT 5, section 1.5.4). Other text reaches a device only if a device has sent it, so it travels
+ * escaped. */
+static bool is_harmless(slice text)
+{
+    for (uint32_t c; text.len > 0;) {
+        text = slice_from(text, utf8_decode(text, &c));
+        if (c < 0x20 || (c >= 0x7f && c < 0xa0) || (c >= 0xfdd0 && c < 0xfdf0) || (c & 0xfffe) == 0xfffe)
+            return false;
+    }
+    return true;
+}
+
+static void put_user_property(struct codec_out *lines, slice name, slice value)
+{
+    if (is_harmless(value)) {
+        codec_user_property_to_header(lines, name, value);
+    } else {
+        put_base64(lines, ESCAPED ":", name);
+        put_base64_line(lines, ",", value);
+    }
 }
 
 /* Decodes into `room`, which has text.len + 3 bytes. */
@@ -85,10 +114,10 @@ void mqtt_properties_read(slice properties, int64_t now_ms, struct codec_out *li
     while (codec_mqtt_property_next(&properties, &p)) {
         switch (p.id) {
         case CODEC_MQTT_USER_PROPERTY:
-            codec_user_property_to_header(lines, p.text, p.pair);
+            put_user_property(lines, p.text, p.pair);
             break;
         case CODEC_MQTT_CONTENT_TYPE:
-            if (mqtt_fits_header(p.text))
+            if (mqtt_fits_header(p.text) && is_harmless(p.text))
                 put_line(lines, SLICE_LIT(OWN "Content-Type"), p.text);
             else
                 put_base64_line(lines, OWN "Content-Type64:", p.text);
@@ -244,7 +273,8 @@ static void write_nmqtt_property(struct writer *w, slice name, slice value)
     if (slice_eq_str(name, "Property")) {
         write_escaped_pair(w, value);
     } else if (slice_eq_str(name, "Content-Type")) {
-        write_once(w, CODEC_MQTT_CONTENT_TYPE, CODEC_MQTT_STRING, value, 0);
+        if (is_harmless(value))
+            write_once(w, CODEC_MQTT_CONTENT_TYPE, CODEC_MQTT_STRING, value, 0);
     } else if (slice_eq_str(name, "Content-Type64")) {
         write_decoded(w, CODEC_MQTT_CONTENT_TYPE, CODEC_MQTT_STRING, value);
     } else if (slice_eq_str(name, "Correlation")) {
@@ -273,6 +303,8 @@ void mqtt_properties_write(slice hdr, slice reply, bool stored, int64_t now_ms, 
     struct codec_headers parser = {.pos = 0};
     struct codec_headers_event e;
     slice value;
+    if (!is_harmless(reply))
+        reply = SLICE_EMPTY;
     if (reply.len == 0 && hdr.len > 0 && codec_headers_get(hdr, SLICE_LIT(OWN "Reply"), &value))
         reply = value;
     write_response_topic(&w, reply);
@@ -281,7 +313,7 @@ void mqtt_properties_write(slice hdr, slice reply, bool stored, int64_t now_ms, 
             continue;
         if (slice_starts(e.name, SLICE_LIT(OWN)))
             write_nmqtt_property(&w, slice_from(e.name, sizeof OWN - 1), e.value);
-        else if (!stored || !is_storage_header(e.name))
+        else if ((!stored || !is_storage_header(e.name)) && is_harmless(e.name) && is_harmless(e.value))
             write_pair(&w, e.name, e.value);
     }
 }

@@ -8,7 +8,8 @@
 
 #define CHECK_INTERVAL_NS NS_PER_SECOND
 
-enum { BITS = 8192, HASHES = 3 };
+/* The checks outlast an election, for which the write of a retained value may have to wait. */
+enum { BITS = 8192, HASHES = 3, CHECKS = 12 };
 
 struct mqtt_crossing {
     struct net_timer timer;
@@ -92,8 +93,9 @@ static void check_missed_retained_values(void *ctx)
     {
         if (f->looks_left == 0)
             continue;
-        if (--f->looks_left == 0)
-            ok = ok && queue_missed_retained_values(s, f);
+        f->looks_left--;
+        ok = ok && queue_missed_retained_values(s, f);
+        f->crossed_after = f->crossed_through;
         f->crossed_through = last;
         goes_on |= f->looks_left > 0;
     }
@@ -111,9 +113,8 @@ void mqtt_crossing_watch(struct mqtt_session *s, struct mqtt_filter *f)
     if (s->account->host->alone || s->closed)
         return;
     bool is_running = mqtt_of(s->client)->crossing != NULL;
-    f->crossed_after = mqtt_retained_last_seq(s->account->retained);
-    /* A running timer may fire at once, so the filter gets one more check. */
-    f->looks_left = is_running ? 3 : 2;
+    f->crossed_after = f->crossed_through = mqtt_retained_last_seq(s->account->retained);
+    f->looks_left = CHECKS;
     if (is_running)
         return;
     struct mqtt_crossing *x = must_calloc(1, sizeof *x);

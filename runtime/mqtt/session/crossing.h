@@ -5,8 +5,8 @@
  * copy arrives either. So the session checks the index again, and sends the newer values of the topics on
  * which it has had no live message.
  *
- * The first check, within a second or two, notes the index's sequence. The second check comes a second later,
- * so that the live copies of those values have arrived. The topics of live messages are kept in a Bloom
+ * It checks once a second for twelve seconds. Each check sends what the index had at the one before, so that
+ * the live copies of those values have arrived. The topics of live messages are kept in a Bloom
  * filter. A false positive of that filter omits a value, and never repeats one. A server that is alone does
  * none of this. */
 #ifndef MQTT_CROSSING_H
@@ -14,7 +14,7 @@
 
 #include "mqtt/session/session.h"
 
-/* [loop] Schedules two later checks for retained values that were published concurrently with the SUBSCRIBE
+/* [loop] Schedules the later checks for retained values that were published concurrently with the SUBSCRIBE
  * of a filter, whose retained messages have just been queued. */
 void mqtt_crossing_watch(struct mqtt_session *, struct mqtt_filter *);
 /* [any loop, under the lock of the client's outbox] Records that the client has had a live message on this

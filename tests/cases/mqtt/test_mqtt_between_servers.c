@@ -247,7 +247,29 @@ static void a_value_that_crosses_a_subscribe_arrives_once(void)
     }
 }
 
+static void a_value_that_is_stored_seconds_after_the_subscribe_arrives(void)
+{
+    grow_to(3);
+    struct sim_client *p = log_in(0, 'p', false), *c = log_in(1, 's', false);
+    move_leader("$MQTT_sess", 2);
+    move_leader("$MQTT_msgs", 2);
+    move_leader("$MQTT_rmsgs", 2);
+    retain(p, 0, 'o');
+    sim_server_run(servers[0], 5 * SECOND);
+    hold_back(1, 0, true);
+    NEED(exchange(c, SLICE_LIT("\x82\6\0\1\0\1t\0"), SLICE_LIT("\x90\3\0\1\0")));
+    hold_back(0, 2, true);
+    retain(p, 0, 'n');
+    hold_back(1, 0, false);
+    sim_server_run(servers[0], 3 * SECOND);
+    hold_back(0, 2, false);
+    sim_server_run(servers[0], 10 * SECOND);
+    CU_ASSERT_TRUE(receives(c, "on"));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_value_that_is_stored_seconds_after_the_subscribe_arrives),
     UNIT_TEST(a_puback_reports_what_the_stream_has_done_on_any_server),
     UNIT_TEST(every_capturing_stream_of_a_cluster_confirms),
     UNIT_TEST(only_a_stream_confirms_a_message),

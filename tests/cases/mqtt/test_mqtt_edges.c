@@ -589,7 +589,27 @@ static void a_stop_waits_until_its_wills_are_stored(void)
     }
 }
 
+static void an_absent_device_leaves_other_streams_their_room(void)
+{
+    enum { SIZE = 20000 };
+    add_server("", "jetstream { store_dir: \"/data\", max_file: 2000000 }");
+    NEED(api_says("$JS.API.STREAM.CREATE.O", "{\"name\":\"O\"}", "did_create"));
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *p = log_in(0, 'p', false);
+    for (unsigned i = 0; i < 80; i++)
+        publish(p, TO("t", 1), 'x', SIZE);
+    for (unsigned i = 0; i < 10 && !sim_client_is_closed(p); i++) {
+        sim_client_put(p, SLICE_LIT("\x32\xa5\x9c\1\0\1t\0\1"));
+        sim_client_send(p, "%0*d", SIZE, 0);
+        sim_server_run(servers[0], SECOND);
+    }
+    CU_ASSERT_TRUE(sim_client_is_closed(p) && has_logged("is kept for other streams"));
+    CU_ASSERT_TRUE(api_says("O", "x", "\"seq\":1"));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(an_absent_device_leaves_other_streams_their_room),
     UNIT_TEST(writes_that_cross_on_the_link_leave_the_later_value_in_both_domains),
     UNIT_TEST(a_value_that_the_clocks_discard_after_an_outage_is_logged),
     UNIT_TEST(messages_of_another_domain_that_nothing_retries_are_logged),

@@ -157,7 +157,22 @@ static void test_foreign_headers(void)
     check_arrives(SLICE_LIT("Nmqtt-Format:1\r\nNmqtt-Format:1\r\n"), false, SLICE_LIT("\x01\x01"));
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(test_user_properties), UNIT_TEST(test_foreign_headers),
-                                         UNIT_TEST(test_sparkplug_subjects), UNIT_TEST(test_deaths),
+static void test_only_a_device_sends_a_device_control_characters(void)
+{
+    check_arrives(SLICE_LIT("A:x\ty\r\nB:\xc2\x85\r\nC:\xef\xbf\xbe\r\nD\xc2\x9f:1\r\nE:\xc3\xbc\r\n"
+                            "Nmqtt-Content-Type:a\tb\r\n"),
+                  true, SLICE_LIT("\x26\0\1E\0\2\xc3\xbc"));
+    const slice own = SLICE_LIT("\x26\0\1k\0\3x\ty\3\0\3x\ty");
+    struct codec_out lines = {.grow = grow}, reply = {.grow = grow};
+    mqtt_properties_read(own, 0, &lines, &reply);
+    check_arrives(codec_out_slice(&lines), true, own);
+    free(lines.ptr);
+}
+
+static const struct unit_test tests[] = {UNIT_TEST(test_only_a_device_sends_a_device_control_characters),
+                                         UNIT_TEST(test_user_properties),
+                                         UNIT_TEST(test_foreign_headers),
+                                         UNIT_TEST(test_sparkplug_subjects),
+                                         UNIT_TEST(test_deaths),
                                          UNIT_TEST(test_properties)};
 UNIT_MAIN("mqtt texts", tests)

@@ -50,6 +50,7 @@ struct hosted_stream *hosted_stream_new(struct js_shard *s, struct js_account *a
     atomic_init(&h->role.led_since, s->node->api_loop->now);
     h->turn.fn = hosted_stream_on_turn;
     atomic_fetch_add(&h->account->streams, 1);
+    atomic_fetch_add(&s->node->other_streams, !stream_kind_is_mqtt(h->kind));
     hash_name8(h->account->name, h->channel);
     hash_name8(name, h->channel + sizeof h->channel / 2);
     snprintf(h->name, sizeof h->name, "%.*s", (int)name.len, (const char *)name.ptr);
@@ -213,6 +214,7 @@ static void free_released_stream(struct net_task *task, struct net_loop *l)
     if (h->control->awaits_unpin)
         return;
     atomic_fetch_sub(&h->account->streams, 1);
+    atomic_fetch_sub(&h->shard->node->other_streams, !stream_kind_is_mqtt(h->kind));
     account_unref(h->account, &l->reader);
     free(h->subs.subjects);
     free(h->consumers.hosted.items);

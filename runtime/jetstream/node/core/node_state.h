@@ -104,6 +104,7 @@ struct js_node {
 
     /* The number of messages that the queues of MQTT sessions have dropped since the start. */
     _Atomic uint64_t mqtt_dropped;
+    atomic_int other_streams; /* The number of streams here that are not MQTT's own. */
 
     atomic_uint plain_warnings; /* The warnings about unencrypted data that plain_data.c has logged. */
     atomic_bool lame_duck;      /* js_node_lame_duck was called */

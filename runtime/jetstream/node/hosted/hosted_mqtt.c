@@ -516,14 +516,29 @@ void hosted_queues_turn(struct hosted_stream *h, int64_t now)
         js_shard_arm(h->shard, &h->queues->timer, due, on_timer, h);
 }
 
-bool hosted_queues_admit(const struct hosted_stream *h)
+/* Returns whether the queues have all that they may take of a store that other streams use too. Queues that
+ * give way begin to drop messages at 90 %, which those for other domains always do. */
+static bool has_whole_share(struct hosted_stream *h)
 {
-    if (h->queues == NULL || queues_admit(h->queues->engine))
+    const struct js_node *n = h->shard->node;
+    if (atomic_load_explicit(&n->other_streams, memory_order_relaxed) == 0 || n->queues_give_way_to_all)
+        return false;
+    const struct queues_room r = room(h);
+    const uint64_t percent = n->options.has_leaf_links ? 94 : 85;
+    return !r.is_disk && r.limit > 0 && (uint64_t)h->quota.bytes > r.limit / 100 * percent;
+}
+
+bool hosted_queues_admit(struct hosted_stream *h)
+{
+    if (h->queues == NULL)
+        return true;
+    const bool keeps_logins = queues_admit(h->queues->engine);
+    if (keeps_logins && !has_whole_share(h))
         return true;
     log_limited_key(
         h->shard->node->options.log, LOG_WRN, SLICE_LIT("mqtt reserve"),
-        "MQTT account \"%.*s\": messages are refused, because the rest of the store is kept for logins",
-        LOG_SLICE(h->account->name));
+        "MQTT account \"%.*s\": messages are refused, because the rest of the store is kept for %s",
+        LOG_SLICE(h->account->name), keeps_logins ? "other streams" : "logins");
     return false;
 }
 

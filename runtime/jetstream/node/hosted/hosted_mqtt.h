@@ -24,7 +24,7 @@ bool hosted_queues_listen(struct hosted_stream *, bool leads, uint32_t tag);
 bool hosted_queues_take(struct hosted_stream *, const struct internal_msg *, int64_t now);
 void hosted_queues_turn(struct hosted_stream *, int64_t now);
 /* Returns false if the stream must refuse messages, because the rest of the store is kept for logins. */
-bool hosted_queues_admit(const struct hosted_stream *);
+bool hosted_queues_admit(struct hosted_stream *);
 void hosted_queues_close(struct hosted_stream *);
 /* Reports on the queues of MQTT sessions, if the stream has them. */
 void hosted_queues_find_problems(const struct hosted_stream *, const struct finding_sink *);
