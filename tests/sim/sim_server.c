@@ -242,7 +242,9 @@ void sim_server_stall(struct sim_server *s, enum sim_stall how)
         if (at->env != s->env || at->ended || net_workers(l->group) != NULL)
             continue;
         bool worker = l->group->config.served != NULL;
-        bool hangs = how == SIM_STALL_ALL || (how == SIM_STALL_JOBS && !worker);
+        bool is_api = worker && l->index + 1 == l->group->count;
+        bool hangs = how == SIM_STALL_ALL || (how == SIM_STALL_JOBS && !worker) ||
+                     (how == SIM_STALL_API && (!worker || is_api));
         sim_loop_freeze(&at->base, hangs);
         atomic_store(&l->busy_since, hangs && worker ? sim_mono(s->env) : 0);
     }

@@ -80,6 +80,7 @@ enum sim_stall {
     SIM_STALL_JOBS,    /* the storage thread and the disk pool hang, as in an fsync */
     SIM_STALL_ALL,     /* JetStream's loops hang too, as on a frozen file system */
     SIM_STALL_PROCESS, /* everything hangs, as after SIGSTOP */
+    SIM_STALL_API,     /* as SIM_STALL_JOBS, and the API loop hangs in an fsync of its own */
 };
 /* Makes the disk of a running server hang, or work again. A stall ends with the server. */
 void sim_server_stall(struct sim_server *s, enum sim_stall how);

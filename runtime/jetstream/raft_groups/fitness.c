@@ -20,6 +20,8 @@
 #define REPORT_LASTS  (15 * RAFT_S)
 /* How long a stream's replica may lag before this server hands over the consumers that it leads. */
 #define LAG_TOLERATED (2 * RAFT_S)
+/* A turn of the API loop that has used the disk and lasts this long counts as a disk that hangs. */
+#define API_HANGS_AFTER (6 * RAFT_S)
 
 enum {
     CHECKS_TO_BE_SLOW = 1,
@@ -66,9 +68,16 @@ bool js_peer_is_sound(const struct js_peer *p)
     return p != NULL && p->online && !js_peer_has_failed(p);
 }
 
+/* [any] The API loop waits for some fsyncs itself, and can then neither check the disk nor report. */
+static bool api_hangs(const struct js_cluster *c)
+{
+    const int64_t since = atomic_load_explicit(&c->api_loop->busy_since, memory_order_relaxed);
+    return since != 0 && env_mono_ns(c->options.env) - since >= API_HANGS_AFTER;
+}
+
 bool js_cluster_disk_fails(const struct js_cluster *c)
 {
-    return atomic_load(&c->fitness.disk_fails);
+    return atomic_load(&c->fitness.disk_fails) || api_hangs(c);
 }
 
 /* ---- groups ---- */
@@ -122,7 +131,7 @@ bool js_group_has_able_peer(const struct js_cluster *c, const struct raft_group 
 
 bool js_group_prefers_peer(const struct js_cluster *c, const struct raft_group *g)
 {
-    return !js_group_member_can_serve(c, g, c->self) && js_group_has_able_peer(c, g);
+    return (!js_group_member_can_serve(c, g, c->self) || api_hangs(c)) && js_group_has_able_peer(c, g);
 }
 
 bool js_group_review(struct js_cluster *c, struct raft_group *g, const struct js_lag *lag)
@@ -286,6 +295,23 @@ static void on_reviewed(void *ctx)
 void js_fitness_review(struct js_cluster *c)
 {
     net_gather(c->options.loops, c->options.review, on_reviewed, c->options.meta_ctx);
+}
+
+void js_fitness_watch(void *wire)
+{
+    struct js_wire *w = wire;
+    struct js_cluster *c = w->cluster;
+    struct net_loop *l = w->delivery->loop;
+    const bool hangs = api_hangs(c);
+    if (hangs && !w->saw_api_hang)
+        log_limited(
+            c->options.log, LOG_WRN,
+            "JetStream's API waits for the disk. This server gives up what it leads where another one "
+            "can serve");
+    if (hangs || w->saw_api_hang) /* The last review ends the delays of elections. */
+        c->options.review(l, c->options.meta_ctx);
+    w->saw_api_hang = hangs;
+    net_arm(l, &w->watch, l->now + API_HANGS_AFTER / 3, js_fitness_watch, w);
 }
 
 void js_fitness_check(struct js_cluster *c)

@@ -261,7 +261,10 @@ struct js_cluster *js_cluster_new(const struct js_cluster_options *o)
 
 bool js_cluster_begin(struct js_cluster *c, unsigned loop)
 {
-    return js_wire_open(&c->wires[loop], c, loop);
+    const bool ok = js_wire_open(&c->wires[loop], c, loop);
+    if (ok && loop != c->api_loop->index && c->options.review != NULL)
+        js_fitness_watch(&c->wires[loop]);
+    return ok;
 }
 
 /* Warns if the store was written by a clock that was ahead of this one. A large term reveals that, because it
@@ -309,6 +312,7 @@ void js_cluster_stop(struct js_cluster *c, unsigned loop)
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     struct net_loop *l = &c->options.loops->loops[loop];
     bool stopped = false;
+    net_disarm(l, &c->wires[loop].watch);
     if (l == c->api_loop) {
         net_disarm(l, &c->look);
         js_meta_close(c);

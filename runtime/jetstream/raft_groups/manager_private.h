@@ -38,6 +38,8 @@ struct js_wire {
     struct raft_group **offline; /* groups that were opened before the server was online */
     size_t offline_count, offline_cap;
     bool open;
+    struct net_timer watch; /* see js_fitness_watch */
+    bool saw_api_hang;
     int64_t read_through;                  /* the arrival time of the last message that was read */
     struct js_group_load *offered;         /* see js_group_load_offer; may be NULL */
     int64_t scrub_free_at;                 /* see js_cluster_reserve_scrub */
@@ -208,6 +210,9 @@ struct js_balance {
 /* Checks this server's fitness, publishes its report, and starts a review of the groups. Call it once a
  * second. */
 void js_fitness_check(struct js_cluster *);
+/* [a shard] Reviews the wire's groups while the API loop, which runs js_fitness_check, waits for a disk that
+ * hangs. It arms the wire's `watch` to call it again. */
+void js_fitness_watch(void *wire);
 /* Takes another server's report. */
 void js_fitness_receive(struct js_cluster *, slice body);
 /* Has every loop review its groups. */
