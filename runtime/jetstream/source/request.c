@@ -500,6 +500,7 @@ struct answer {
     slice name;
     slice midge_restored_from;
     slice midge_runs, midge_marks;
+    slice midge_cluster;   /* Only a mirror gets it, and only from a cluster. */
     int64_t midge_started; /* the origin's clock at the start of its server, or 0 */
     struct refusal error;
     struct made config;
@@ -515,6 +516,7 @@ static const struct codec_json_field answer_rows[] = {
     FIELD(struct answer, midge_restored_from, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct answer, midge_runs, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct answer, midge_marks, CODEC_JSON_T_STRING, KEEP),
+    FIELD(struct answer, midge_cluster, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct answer, midge_started, CODEC_JSON_T_INT, KEEP),
     FIELD_OBJECT(struct answer, error, &refusal_table),
     FIELD_OBJECT(struct answer, config, &made_table),
@@ -827,6 +829,8 @@ void upstream_on_reply(struct upstream *in, const struct sourcing_msg *l, int64_
         upstream_retry(in, true, now);
     } else {
         codec_headers_get(l->hdr, SLICE_LIT("Nats-Stream-Identity"), &identity);
+        in->is_beside_origin =
+            !in->config->has_external && slice_eq(a.midge_cluster, in->all->options.cluster);
         clear(&in->offered);
         codec_out_put(&in->offered, identity);
         const slice runs = a.midge_runs.len <= RUNS_TEXT_MAX ? a.midge_runs : SLICE_EMPTY;

@@ -44,6 +44,7 @@ struct sourcing_options {
     struct stream *stream; /* must be ready; borrowed for the engine's lifetime */
     slice account;         /* the account's name; copied, like the JetStream `domain`, which may be empty */
     slice domain;
+    slice cluster;       /* The name of this server's cluster, or empty; borrowed. */
     slice mirrored;      /* the origin's identity if the history lacks it, or empty */
     bool at_once;        /* the stream is new: skip the jitter that spreads the requests at startup */
     bool are_added;      /* an update has just given the stream its first sources */
@@ -96,7 +97,8 @@ bool sourcing_settled(const struct sourcing *);
  * messages, and none if it holds removed ones that it cannot tell from the others. */
 enum mirror_service {
     MIRROR_SERVES_NONE,
-    MIRROR_SERVES_CURRENT, /* The mirror is attached to a verified origin, and has nearly caught up. */
+    MIRROR_SERVES_CURRENT, /* The mirror is attached to a verified origin at another site, and has nearly
+                              caught up. */
     MIRROR_SERVES_STALE,   /* The mirror had caught up, and the origin does not reply now. */
 };
 enum mirror_service sourcing_mirror_service(const struct sourcing *);

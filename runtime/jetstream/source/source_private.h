@@ -157,6 +157,7 @@ struct upstream {
     bool has_backlog;
     bool near;             /* The upstream is close to the origin's last message. */
     bool complete;         /* The upstream was `near`, and has not seen a long backlog since. */
+    bool is_beside_origin; /* The origin is on this server or in its cluster. */
     bool origin_absent;    /* The origin's heartbeats, or its reply to the last request, are missing. */
     int64_t last_received; /* time of the last reply, message or heartbeat, or STORE_TIME_NONE */
     /* A silence shorter than this does not make the upstream replace its consumer; see

@@ -204,7 +204,7 @@ static void a_mirror_stands_in_for_its_origin(void)
     sim_server_end(servers[2], SIM_END_STOP);
     for (int i = 0; i < 60; i++) {
         enum outcome o = get(1, GET, "");
-        CU_ASSERT(o == STALE || (o == CURRENT && i < 4));
+        CU_ASSERT(o == STALE || (o == NOT_SERVED && i < 4)); /* It shares the origin's cluster. */
         run(SECOND);
     }
     restart(1, region(1, ""));

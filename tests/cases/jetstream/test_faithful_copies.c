@@ -1,4 +1,5 @@
 /* Mirrors and sources miss nothing, repeat nothing and serve nothing that their origin has removed. */
+#include "jetstream/source/source.h"
 #include "raft/raft.h"
 #include "sim/cluster_rig.h"
 #include "sim/events.h"
@@ -343,6 +344,19 @@ static unsigned replies_with(const char *subject, const char *body, const char *
                         text) != NULL;
     return count;
 }
+
+// NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker chooses these names
+struct sourcing *__real_sourcing_new(const struct sourcing_options *, int64_t now);
+struct sourcing *__wrap_sourcing_new(const struct sourcing_options *, int64_t now);
+
+/* Each mirror takes itself for one in another cluster, because only those answer beside their origin. */
+struct sourcing *__wrap_sourcing_new(const struct sourcing_options *options, int64_t now)
+{
+    struct sourcing_options elsewhere = *options;
+    elsewhere.cluster = SLICE_LIT("elsewhere");
+    return __real_sourcing_new(&elsewhere, now);
+}
+// NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
 
 ON_BOTH(a_mirror_serves_nothing_that_its_origin_has_removed)
 {

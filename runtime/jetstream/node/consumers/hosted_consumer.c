@@ -471,6 +471,10 @@ bool hosted_consumer_describe(const struct hosted_consumer *c, bool as_created, 
     if (feeds_copy && as_created) /* source/verify.c reads this field. */
         codec_json_put_int(&w, "midge_started", c->stream->shard->node->writer.run.now);
     const struct consumer_config *config = consumer_config(c->engine);
+    const slice site = c->stream->shard->node->options.clustering.name;
+    if (feeds_copy && as_created && site.len > 0 &&
+        js_metadata_get(&config->metadata, "_nats.mirror.stream").len > 0)
+        codec_json_put_string(&w, "midge_cluster", site); /* sourcing_mirror_service goes by this field. */
     if (feeds_copy && as_created && js_metadata_get(&config->metadata, "_nats.src.stream").len > 0) {
         stream_runs_write(c->stream->engine, &w);
         stream_marks_write(c->stream->engine, js_metadata_get(&config->metadata, MARK_KEY), &w);

@@ -229,6 +229,7 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
     const struct sourcing_options o = {.stream = h->engine,
                                        .account = h->account->name,
                                        .domain = h->shard->node->options.domain,
+                                       .cluster = h->shard->node->options.clustering.name,
                                        .mirrored = buf_view(&identity),
                                        .at_once = h->just_created || stream_created(h->engine) >
                                                                          stream_wall(h->engine, now) - YOUNG,
