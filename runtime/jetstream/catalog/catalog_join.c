@@ -2,6 +2,7 @@
 #include "jetstream/config/metadata.h"
 #include "jetstream/config/overlap.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/config/stream_traits.h"
 
 #include <midge/subject.h>
 
@@ -134,12 +135,22 @@ bool catalog_check_rejoin(const struct catalog_stream *s, const struct consumer_
     return c->direct || c->sourcing || check_count_and_policies(s, c, of_stream, f);
 }
 
+/* The limit that nobody has written applies only to new consumers. MQTT needs one for each server, shared
+ * subscription and older session. */
+static int64_t limit_for_new_consumers(const struct catalog_stream *s)
+{
+    enum { DEFAULT_MAX_CONSUMERS = 1000 };
+    const bool is_unset = consumer_limit(s, s->config.max_consumers) == 0;
+    return is_unset && !stream_kind_is_mqtt(stream_kind_of(s->name)) ? DEFAULT_MAX_CONSUMERS
+                                                                     : s->config.max_consumers;
+}
+
 bool catalog_check_join(const struct catalog_stream *s, slice name, const struct consumer_config *c,
                         struct js_failure *f)
 {
     if (c->direct || c->sourcing)
-        return !has_counted_key(c) || check_max_consumers(s, s->config.max_consumers, false, f);
-    if (!check_count_and_policies(s, c, s->config.max_consumers, f))
+        return !has_counted_key(c) || check_max_consumers(s, limit_for_new_consumers(s), false, f);
+    if (!check_count_and_policies(s, c, limit_for_new_consumers(s), f))
         return false;
     if (s->config.retention == RETENTION_WORKQUEUE && filters_of(c).count == 0 && count_public(s, false) > 0)
         return js_fail(f, JS_ERR_CONSUMER_WQ_MULTIPLE_UNFILTERED);
