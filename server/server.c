@@ -21,6 +21,7 @@
 #include "store/format/hash.h"
 #include "base/must.h"
 #include "base/size.h"
+#include "server/wiring/exposure.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -503,8 +504,9 @@ static bool make_loops(struct server *s, char *err)
     s->host.loops = net_loops_new(s->config.env, &config, &rc);
     if (s->host.loops == NULL)
         return server_fail(err, net_loops_error(rc));
-    memory_watch_start(&s->memory_watch, s->host.loops, s->config.log);
+    memory_watch_start(&s->memory_watch, s->host.loops, s->config.log, link_owns);
     s->listener = net_listener_new(s->host.loops, &server_client_listener, s);
+    net_listener_guard(s->listener, exposure_guard(&s->host, OPT_PORT_NATS));
     if (mqtt_server_is_needed(s->options))
         s->mqtt = mqtt_server_new(&s->host, s->options, &s->jetstream);
     struct mqtt_host *mqtt = s->options->mqtt.l.port != 0 ? mqtt_server_host(s->mqtt) : NULL;

@@ -1,8 +1,7 @@
-#include "base/memory_budget.h"
+#include "base/memory_admit.h"
 
-#define MEASUREMENTS    256 /* The number of measurements while the parts grow by the whole limit. */
-#define MARGIN          50  /* 1/MARGIN of the limit is freed in addition to the excess. */
-#define CLIENTS_PERCENT 93
+#define MEASUREMENTS 256 /* The number of measurements while the parts grow by the whole limit. */
+#define MARGIN       50  /* 1/MARGIN of the limit is freed in addition to the excess. */
 
 static int64_t threshold(int64_t limit, enum memory_pressure p)
 {
@@ -72,15 +71,22 @@ bool memory_budget_admits(const struct memory_budget *b, int64_t bytes)
                                                           atomic_load(&b->parts[MEMORY_QUEUES]));
 }
 
-bool memory_budget_admits_client(struct memory_budget *b, int64_t bytes)
+bool memory_admits(struct memory_budget *b, enum memory_use use, int64_t bytes, int64_t promised)
 {
     if (b == NULL)
         return true;
-    int64_t lasting = atomic_load(&b->size) - b->parts[MEMORY_OUTBOXES] - b->parts[MEMORY_QUEUES];
-    if (lasting >= memory_budget_ceiling(b) / 100 * CLIENTS_PERCENT)
+    int64_t size = atomic_load(&b->size) + promised;
+    if (use == MEMORY_FOR_OBJECT || use == MEMORY_FOR_CLIENT)
+        size -= b->parts[MEMORY_OUTBOXES] + b->parts[MEMORY_QUEUES];
+    if (size >= memory_budget_ceiling(b) / 100 * use)
         return false;
     note_growth(b, bytes);
     return true;
+}
+
+bool memory_budget_admits_client(struct memory_budget *b, int64_t bytes)
+{
+    return memory_admits(b, MEMORY_FOR_CLIENT, bytes, 0);
 }
 
 bool memory_budget_admits_subject(const struct memory_budget *b)

@@ -262,6 +262,8 @@ static size_t on_bytes(struct client *c, slice all)
     }
     if (h->phase == HTTP_WAITING && in.len > 0)
         park_until_response(c);
+    /* A body that is still arriving counts toward the memory budget. */
+    net_conn_sink(&c->conn, NULL, h->phase == HTTP_BODY ? h->message.len : 0);
     return all.len - in.len;
 }
 
@@ -318,6 +320,10 @@ static void last_words(struct client *c, enum close_reason why)
         const struct http_response r = {.status = h->phase == HTTP_WAITING ? 503 : status, .closes = true};
         http_write_error(c, r, h->error[0] != '\0' ? h->error : close_reason_text(why));
         h->has_unread_input = h->phase != HTTP_WAITING;
+    }
+    if (h->phase == HTTP_BODY) { /* The memory budget may have closed the sender, and needs the room now. */
+        free(h->message.ptr);
+        h->message = (struct codec_out){.grow = delivery_text_grow};
     }
     h->phase = HTTP_IDLE;
     if (h->unread.len > 0)

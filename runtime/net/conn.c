@@ -3,6 +3,7 @@
 #include "base/container_of.h"
 #include "net/direct.h"
 #include "net/layer.h"
+#include "net/memory_watch.h"
 #include "net/tls.h"
 #include "net/tls_dial.h"
 #include "net/walk.h"
@@ -18,7 +19,9 @@
 #define READ_LEAST  ((size_t)NET_READ_SIZE / 16 * 15)
 #define READ_MOST   (4 * READ_LEAST)
 #define READ_SOON   INT64_C(100000) /* ns */
-#define TLS_RECORD  16384           /* bytes of plain text, at most */
+#define READ_SHORT  1024  /* One turn's reads of this size fit into what is left of an exhausted memory. */
+#define INPUT_STEP  4096  /* Unfinished input counts toward the memory budget in steps of this size. */
+#define TLS_RECORD  16384 /* bytes of plain text, at most */
 #define IOV_BATCH   64
 #define FLUSH_MAX   (4u << 20) /* bytes written to one connection before others get their turn */
 #define READ_ROUNDS 16         /* of a connection whose readiness the pipe does not tell alone */
@@ -35,6 +38,22 @@ static void read_again(void *ctx);
 static void on_writable(void *ctx);
 
 static const struct env_pipe_handler pipe_handler = {.readable = on_readable, .writable = on_writable};
+
+/* ---- unfinished input ---- */
+
+size_t net_conn_input_charge(const struct net_conn *c)
+{
+    return (c->spill_len + c->sink_at) / INPUT_STEP * INPUT_STEP;
+}
+
+/* Sets one of the two counts of unfinished input, and tells the budget. */
+static void set_input(struct net_conn *c, size_t *count, size_t bytes)
+{
+    const int64_t before = (int64_t)net_conn_input_charge(c);
+    *count = bytes;
+    if (c->out.memory != NULL)
+        memory_budget_add(c->out.memory, MEMORY_OUTBOXES, (int64_t)net_conn_input_charge(c) - before);
+}
 
 static void enlist(struct net_conn *c, struct net_loop *loop, struct env_pipe *pipe,
                    const struct net_conn_handler *handler, size_t max_pending)
@@ -102,7 +121,7 @@ bool net_conn_move_unread(struct net_conn *to, struct net_conn *from, const stru
         return false;
     }
     to->spill = spill;
-    to->spill_len = unread.len;
+    set_input(to, &to->spill_len, unread.len);
     net_conn_pause(to, to->loop->now);
     return true;
 }
@@ -144,12 +163,12 @@ static void keep(struct net_conn *c, slice in)
     if (in.len == 0) {
         free(c->spill);
         c->spill = NULL;
-        c->spill_len = 0;
+        set_input(c, &c->spill_len, 0);
         return;
     }
     if (c->spill != NULL && in.ptr >= c->spill && in.ptr < c->spill + c->spill_len) {
         memmove(c->spill, in.ptr, in.len);
-        c->spill_len = in.len;
+        set_input(c, &c->spill_len, in.len);
         return;
     }
     uint8_t *spill = malloc(in.len);
@@ -160,7 +179,7 @@ static void keep(struct net_conn *c, slice in)
     memcpy(spill, in.ptr, in.len);
     free(c->spill);
     c->spill = spill;
-    c->spill_len = in.len;
+    set_input(c, &c->spill_len, in.len);
 }
 
 static void fill_sink(struct net_conn *c, slice *in)
@@ -169,7 +188,7 @@ static void fill_sink(struct net_conn *c, slice *in)
     if (n > in->len)
         n = in->len;
     memcpy(c->sink->bytes + c->sink_at, in->ptr, n);
-    c->sink_at += n;
+    set_input(c, &c->sink_at, c->sink_at + n);
     *in = slice_from(*in, n);
     if (c->sink_at == c->sink->len)
         c->handler->sunk(c);
@@ -256,6 +275,8 @@ static bool read_once(struct net_conn *c)
     }
     uint8_t *at = sinking ? c->sink->bytes + c->sink_at : l->rbuf + c->spill_len;
     size_t room = sinking ? c->sink->len - c->sink_at : c->read_size;
+    if (room > READ_SHORT && memory_budget_pressure_on(c->out.memory, MEMORY_OUTBOXES) == MEMORY_EXHAUSTED)
+        room = READ_SHORT;
     ssize_t n = receive(c->layer, c, at, room);
     if (n <= 0 && c->write_error != 0) {
         c->handler->down(c, NET_DOWN_WRITE, c->write_error);
@@ -272,7 +293,7 @@ static bool read_once(struct net_conn *c)
     if (c->closing)
         return false;
     if (sinking) {
-        c->sink_at += (size_t)n;
+        set_input(c, &c->sink_at, c->sink_at + (size_t)n);
         if (c->sink_at == c->sink->len)
             c->handler->sunk(c);
         return true;
@@ -402,7 +423,7 @@ void net_conn_end_pause(struct net_conn *c)
 void net_conn_sink(struct net_conn *c, struct body *b, size_t at)
 {
     c->sink = b;
-    c->sink_at = at;
+    set_input(c, &c->sink_at, at);
 }
 
 static void begin_tls(struct net_conn *c, struct net_tls_context *ctx, slice first, const char *server,
@@ -661,7 +682,7 @@ static void begin_waiting_tls(struct net_conn *c)
     uint8_t *first = c->spill;
     size_t len = c->spill_len;
     c->spill = NULL;
-    c->spill_len = 0;
+    set_input(c, &c->spill_len, 0);
     begin_tls(c, c->tls_next, slice_make(first, len), NULL, NULL);
     free(first);
 }
@@ -854,7 +875,8 @@ void net_conn_close_now(struct net_conn *c, bool reset)
         l->conn_count--;
         free(c->spill);
         c->spill = NULL;
-        c->spill_len = 0;
+        set_input(c, &c->spill_len, 0);
+        set_input(c, &c->sink_at, 0);
         c->handler->closed(c);
         net_conn_gone(l);
     }

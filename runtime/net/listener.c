@@ -16,6 +16,7 @@ struct net_listener {
     struct net_loops *group;
     struct net_listener_handler handler;
     void *ctx;
+    struct net_guard guard;
     struct env_listener *socket; /* NULL when closed */
     unsigned next_loop;
     int sleep_ms; /* of the last pause; 0 when the last accept went well */
@@ -32,10 +33,15 @@ struct handover {
 static void take_over(struct net_task *task, struct net_loop *l)
 {
     struct handover *h = CONTAINER_OF(task, struct handover, task);
-    if (l->stopping)
-        env_pipe_close(h->pipe, false);
-    else
+    const struct net_guard *guard = &h->listener->guard;
+    slice reply = SLICE_EMPTY;
+    if (!l->stopping && (guard->admits == NULL || guard->admits(guard, l, h->pipe, &reply))) {
         h->listener->handler.accepted(l, h->pipe, h->listener->ctx);
+    } else {
+        for (ssize_t n = 1; n > 0 && reply.len > 0; reply = slice_from(reply, n > 0 ? (size_t)n : 0))
+            n = env_pipe_writev(h->pipe, &(struct iovec){(void *)(uintptr_t)reply.ptr, reply.len}, 1);
+        env_pipe_close(h->pipe, false);
+    }
     free(h);
 }
 
@@ -97,6 +103,19 @@ struct net_listener *net_listener_new(struct net_loops *g, const struct net_list
     s->handler = *h;
     s->ctx = ctx;
     return s;
+}
+
+void net_listener_guard(struct net_listener *s, struct net_guard guard)
+{
+    s->guard = guard;
+}
+
+void net_peer_text(struct env_pipe *pipe, char text[NET_ADDR_TEXT])
+{
+    struct env_addr peer;
+    text[0] = '\0';
+    if (env_pipe_addrs(pipe, NULL, &peer) == 0)
+        net_addr_text(&peer, text);
 }
 
 int net_listener_open(struct net_listener *s, const struct env_addr *addr, struct env_addr *bound)

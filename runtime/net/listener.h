@@ -6,6 +6,7 @@
 #ifndef NET_LISTENER_H
 #define NET_LISTENER_H
 
+#include "net/addr.h"
 #include "net/loop.h"
 
 #define NET_LISTENER_PAUSE_MS 10 /* the first pause of a row */
@@ -20,6 +21,17 @@ struct net_listener_handler {
     bool vital; /* It goes on accepting after clients have taken their share of the descriptors. */
 };
 
+/* Decides whether a new peer reaches `accepted` at all. */
+struct net_guard {
+    /* [the loop that is to own the pipe] Returns false to close the pipe, after `*reply` has been written to
+     * it. NULL admits everybody. */
+    bool (*admits)(const struct net_guard *, struct net_loop *, struct env_pipe *, slice *reply);
+    void *ctx;
+    unsigned kind; /* The guard's own name for the port. */
+};
+
+/* [before it is opened] Gives the listener a copy of the guard. */
+void net_listener_guard(struct net_listener *s, struct net_guard guard);
 struct net_listener *net_listener_new(struct net_loops *g, const struct net_listener_handler *h, void *ctx);
 /* [first loop] Listen: 0 or -errno. *bound is the real address, with the port that the system chose for port
  * 0. */
@@ -36,5 +48,8 @@ void net_listener_accept_waiting(struct net_listener *s);
 bool net_listener_close(struct net_listener *s);
 /* When it is closed and the loops are joined. */
 void net_listener_free(struct net_listener *s);
+
+/* Formats the address of a pipe's peer as net_addr_text does. The text is empty if the peer has gone. */
+void net_peer_text(struct env_pipe *pipe, char text[NET_ADDR_TEXT]);
 
 #endif

@@ -1,5 +1,6 @@
 /* memory_watch.h: measures the server's memory by a timer, and closes the connections with the largest
- * backlogs when it is exhausted (base/memory_budget.h). They end as slow consumers do.
+ * backlogs when it is exhausted (base/memory_budget.h). They end as slow consumers do. Input that is still
+ * arriving counts as a backlog too.
  *
  * It runs on the first of the connection loops. One round visits each connection twice. */
 #ifndef NET_MEMORY_WATCH_H
@@ -8,11 +9,13 @@
 #include "net/loop.h"
 
 struct log;
+struct net_conn;
 
 /* All fields are private. */
 struct memory_watch {
     struct net_loops *loops;
     struct log *log;
+    bool (*is_link)(const struct net_conn *);
     struct net_task task; /* starts the watch, starts a round or ends one */
     struct net_timer timer;
     atomic_bool busy;       /* `task` is posted, or a round is running */
@@ -21,7 +24,11 @@ struct memory_watch {
 };
 
 /* [any] Starts a zeroed watch before the loops have a connection, if their env has a budget. The watch must
- * stay until the loops are freed. */
-void memory_watch_start(struct memory_watch *, struct net_loops *, struct log *);
+ * stay until the loops are freed. It closes no connection for its input for which `is_link` returns true. */
+void memory_watch_start(struct memory_watch *, struct net_loops *, struct log *,
+                        bool (*is_link)(const struct net_conn *));
+
+/* [its loop] Returns the bytes of a connection's unfinished input that count toward the budget. */
+size_t net_conn_input_charge(const struct net_conn *);
 
 #endif

@@ -1,6 +1,6 @@
 #include "net/outbox.h"
 
-#include "base/memory_budget.h"
+#include "base/memory_admit.h"
 
 #include <stdlib.h>
 
@@ -68,6 +68,11 @@ static void charge(struct outbox *o, size_t pending)
     o->charged = pending - pending % CHARGE_STEP;
     memory_budget_add(o->memory, MEMORY_OUTBOXES, (int64_t)o->charged - (int64_t)before);
     enum memory_pressure p = memory_budget_pressure_on(o->memory, MEMORY_OUTBOXES);
+    if (p == MEMORY_EXHAUSTED && o->charged > before && o->charged >= BACKLOG_MIN &&
+        o->state == OUTBOX_OPEN && !memory_admits(o->memory, MEMORY_FOR_BACKLOG, 0, 0)) {
+        o->state = OUTBOX_TOO_MUCH;
+        atomic_fetch_add(&o->memory->closed, 1);
+    }
     o->stalls = outbox_is_nearly_full(o) || (p >= MEMORY_SHORT && o->charged >= BACKLOG_MIN) ||
                 (p >= MEMORY_FULL && o->charged > 0);
 }

@@ -1,6 +1,7 @@
 #include "websocket/layer_private.h"
 
 #include "base/container_of.h"
+#include "base/memory_admit.h"
 #include "base/must.h"
 
 #include <errno.h>
@@ -273,19 +274,23 @@ static ssize_t read_buffered_payload(struct websocket *w, void *buf, size_t len)
 
 /* Reads from the layer below. Sets *in to the saved bytes of an incomplete frame header or control frame,
  * followed by the new bytes. Returns the result of the read. */
-static ssize_t read_more(struct websocket *w, struct net_conn *c, slice *in)
+static ssize_t read_more(struct websocket *w, struct net_conn *c, size_t wanted, slice *in)
 {
+    /* What exceeds a short read would wait here, where the memory budget does not see it. */
+    enum { SHORT_READ = 2048 };
     uint8_t *raw = w->shared->raw;
     size_t held = w->raw.len;
     if (held > 0)
         memcpy(raw, w->raw.ptr, held);
-    ssize_t n = net_layer_receive(&w->layer, c, raw + held, NET_READ_SIZE - held);
+    ssize_t n =
+        net_layer_receive(&w->layer, c, raw + held, wanted < SHORT_READ ? SHORT_READ : NET_READ_SIZE - held);
     *in = slice_make(raw, held + (n > 0 ? (size_t)n : 0));
     return n;
 }
 
 static ssize_t layer_read(struct net_layer *layer, struct net_conn *c, void *buf, size_t len)
 {
+    enum { INFLATER_BYTES = 40 << 10 }; /* An unfinished compressed message keeps one. */
     struct websocket *w = of(layer);
     if (w->pong_bytes > 0)
         note_sent_pongs(w, c);
@@ -297,10 +302,16 @@ static ssize_t layer_read(struct net_layer *layer, struct net_conn *c, void *buf
         slice in = slice_make(w->raw.ptr, w->raw.len);
         ssize_t n = 1;
         if (!w->unparsed)
-            n = read_more(w, c, &in);
+            n = read_more(w, c, len, &in);
         if (n <= 0)
             return n;
+        const bool had_inflater = w->inflater != NULL;
         n = parse(w, in, buf, len);
+        if (!had_inflater && w->inflater != NULL &&
+            !memory_admits(c->loop->env->memory, MEMORY_FOR_CLIENT, INFLATER_BYTES, 0)) {
+            w->error = "the server is near its memory limit";
+            w->ended = true;
+        }
         if (w->control.len > 0)
             net_conn_touch(c);
         if (n != 0)

@@ -4,7 +4,7 @@
 #include "base/duration.h"
 #include "base/must.h"
 #include "base/time_text.h"
-#include "net/addr.h"
+#include "net/listener.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -137,6 +137,21 @@ static bool begins_post(const struct websocket_upgrade *d, slice in)
            slice_starts(slice_from(in, blank), SLICE_LIT("POST "));
 }
 
+void websocket_upgrade_peer(const struct websocket_upgrade *d, char text[INET6_ADDRSTRLEN])
+{
+    net_peer_text(d->conn.pipe, text);
+}
+
+/* A page in a local browser also reaches a listener on all addresses through loopback. */
+static void validate(const struct websocket_upgrade *d, slice head, struct websocket_settings settings,
+                     struct websocket_request *r)
+{
+    char peer[NET_ADDR_TEXT];
+    websocket_upgrade_peer(d, peer);
+    settings.on_loopback |= websocket_is_loopback(slice_str(peer));
+    websocket_validate(head, d->conn.tls != NULL, &settings, r);
+}
+
 static size_t on_bytes(struct net_conn *c, slice in)
 {
     struct websocket_upgrade *d = upgrade_of(c);
@@ -158,7 +173,7 @@ static size_t on_bytes(struct net_conn *c, slice in)
         r = (struct websocket_request){.status = 400, .reason = "HTTP request is too long"};
         len = in.len;
     } else {
-        websocket_validate(slice_first(in, len), c->tls != NULL, &config->s, &r);
+        validate(d, slice_first(in, len), config->s, &r);
     }
     if (is_post && r.status != 101)
         r = (struct websocket_request){.status = 101, .path = WEBSOCKET_POST};

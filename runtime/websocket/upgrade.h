@@ -49,6 +49,9 @@ struct websocket_upgrade_host {
  * pipe. */
 void websocket_accept(const struct websocket_upgrade_host *h, struct net_loop *l, struct env_pipe *pipe);
 
+/* [from `open`] Formats the address of the peer. */
+void websocket_upgrade_peer(const struct websocket_upgrade *d, char text[INET6_ADDRSTRLEN]);
+
 /* [from `open`] Sends the 101 response, moves the connection into the uninitialized `to` (see
  * net_conn_move) and installs the WebSocket layer. Returns false on failure; the caller then still owns
  * the memory of `to`. */

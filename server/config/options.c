@@ -126,17 +126,12 @@ static void set_tls_defaults(struct opt_reader *r)
 static void set_defaults(struct opt_reader *r)
 {
     struct options *o = r->o;
+    opt_choose_hosts(r);
     opt_end_cluster(r);
     opt_end_gateway(r);
     opt_store_defaults(o, false);
-    if (o->http_host.len == 0)
-        o->http_host = o->host;
     o->max_connections_given = o->max_connections;
     o->max_connections = o->max_connections < 0 ? 0 : o->max_connections;
-    if (o->websocket.l.port != 0 && o->websocket.l.host.len == 0)
-        o->websocket.l.host = arena_copy(r->arena, SLICE_LIT("0.0.0.0"));
-    if (o->mqtt.l.port != 0 && o->mqtt.l.host.len == 0)
-        o->mqtt.l.host = arena_copy(r->arena, SLICE_LIT("0.0.0.0"));
     set_tls_defaults(r);
     o->auth_timeout_given = o->auth_timeout_s != 0;
     if (o->auth_timeout_s == 0)
@@ -170,6 +165,7 @@ static bool load(struct opt_reader *r, const struct flags *flags)
     }
     own_strings(r);
     set_defaults(r);
+    opt_find_private_ports(r);
     opt_add_notices(r);
     return true;
 }

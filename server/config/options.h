@@ -324,6 +324,18 @@ struct opt_notice {
     struct opt_notice *next;
 };
 
+enum opt_port_kind {
+    OPT_PORT_MQTT,
+    OPT_PORT_WEBSOCKET,
+    OPT_PORT_NATS,
+    OPT_PORT_LEAF,
+    OPT_PORT_ROUTE,
+    OPT_PORT_GATEWAY,
+    OPT_PORT_MONITORING,
+};
+/* Returns the name of a port in messages, such as "leaf node". */
+const char *options_port_name(enum opt_port_kind);
+
 struct options {
     struct arena *arena;
     struct opt_notice *notices; /* for -t, in the order in which they were found */
@@ -333,6 +345,11 @@ struct options {
     int64_t tls_not_after;
     /* Unix time: when the first certificate comes close to its expiry (base/problem.h), and that expiry. */
     int64_t tls_renew_by, tls_renewal_expiry;
+
+    /* Sets of 1 << opt_port_kind. The first has the ports whose host was not written. The second has those of
+     * them that have no login, and so refuse public addresses. The third has MQTT and leaf nodes, if only the
+     * WebSocket port would admit them from there without a login. */
+    unsigned unwritten_hosts, private_ports, private_over_websocket;
 
     /* listener and identity */
     slice host;                       /* host, 0.0.0.0 */

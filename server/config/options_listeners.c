@@ -3,10 +3,24 @@
 #include "fabric/leaf/leaf_nodes.h"
 #include "server/config/options_read_private.h"
 
-enum kind { MQTT, WEBSOCKET, NATS, LEAF, ROUTE, GATEWAY, KINDS };
+enum kind {
+    MQTT = OPT_PORT_MQTT,
+    WEBSOCKET = OPT_PORT_WEBSOCKET,
+    NATS = OPT_PORT_NATS,
+    LEAF = OPT_PORT_LEAF,
+    ROUTE = OPT_PORT_ROUTE,
+    GATEWAY = OPT_PORT_GATEWAY,
+    KINDS, /* The monitoring port leads to no subject. */
+};
+
+const char *options_port_name(enum opt_port_kind kind)
+{
+    static const char *const names[] = {"MQTT",    "WebSocket", "NATS",      "leaf node",
+                                        "cluster", "gateway",   "monitoring"};
+    return names[kind];
+}
 
 struct listener {
-    const char *name;
     bool exists, guarded;
     slice host;
 };
@@ -55,16 +69,15 @@ static void list_listeners(const struct options *o, struct listener all[KINDS])
     const struct opt_leafnodes *leaf = &o->leafnodes;
     const struct opt_cluster *route = &o->cluster;
     const struct opt_gateway *gateway = &o->gateway;
-    all[MQTT] = (struct listener){"MQTT", mqtt->port != 0, users || has_own_login(mqtt), mqtt->host};
-    all[WEBSOCKET] =
-        (struct listener){"WebSocket", ws->port != 0, users || has_own_login(ws) || only_mqtt, ws->host};
-    all[NATS] = (struct listener){"NATS", true, users || verifies(o->tls), o->host};
-    all[LEAF] = (struct listener){"leaf node", leaf->port != 0,
-                                  users || leaf->login_count > 0 || verifies(leaf->tls), leaf->host};
-    all[ROUTE] = (struct listener){"cluster", route->port != 0, route->user.len > 0 || verifies(route->tls),
-                                   route->host};
-    all[GATEWAY] = (struct listener){"gateway", gateway->port != 0,
-                                     gateway->user.len > 0 || verifies(gateway->tls), gateway->host};
+    all[MQTT] = (struct listener){mqtt->port != 0, users || has_own_login(mqtt), mqtt->host};
+    all[WEBSOCKET] = (struct listener){ws->port != 0, users || has_own_login(ws) || only_mqtt, ws->host};
+    all[NATS] = (struct listener){true, users || verifies(o->tls), o->host};
+    all[LEAF] =
+        (struct listener){leaf->port != 0, users || leaf->login_count > 0 || verifies(leaf->tls), leaf->host};
+    all[ROUTE] =
+        (struct listener){route->port != 0, route->user.len > 0 || verifies(route->tls), route->host};
+    all[GATEWAY] =
+        (struct listener){gateway->port != 0, gateway->user.len > 0 || verifies(gateway->tls), gateway->host};
 }
 
 /* ---- credentials that a template has left empty ---- */
@@ -140,12 +153,12 @@ const char *opt_check_blank_logins(const struct options *o)
             text = arena_printf(o->arena,
                                 "user \"%.*s\" has an empty password, so anybody could log in on the %s "
                                 "port: give it one, or remove the key if its name is to be enough",
-                                OPT_S(user), all[k].name);
+                                OPT_S(user), options_port_name((enum opt_port_kind)k));
         else if (!all[k].guarded && has_blank_login(o, k))
             text = arena_printf(o->arena,
                                 "an empty user, password or token would open the %s port to anybody: fill "
                                 "it in, or remove the key if the port is to be open",
-                                all[k].name);
+                                options_port_name((enum opt_port_kind)k));
         else
             continue;
         return text.ptr != NULL ? (const char *)text.ptr : "out of memory";
@@ -156,15 +169,15 @@ const char *opt_check_blank_logins(const struct options *o)
 /* ---- a listener without credentials beside one with them ---- */
 
 /* Returns "the A port", "the A and B ports" and so on for the kinds whose bits are set. */
-static slice ports_text(const struct options *o, const struct listener all[KINDS], unsigned kinds)
+static slice ports_text(const struct options *o, unsigned kinds)
 {
     bool several = (kinds & (kinds - 1)) != 0;
     slice text = SLICE_LIT("the");
     const char *separator = "";
-    for (unsigned k = 0; k < KINDS; k++) {
+    for (unsigned k = 0; k <= OPT_PORT_MONITORING; k++) {
         if ((kinds >> k & 1u) == 0)
             continue;
-        text = arena_printf(o->arena, "%.*s%s %s", OPT_S(text), separator, all[k].name);
+        text = arena_printf(o->arena, "%.*s%s %s", OPT_S(text), separator, options_port_name(k));
         unsigned rest = kinds >> (k + 1);
         separator = (rest & (rest - 1)) != 0 ? "," : " and";
     }
@@ -184,23 +197,76 @@ const char *opt_unguarded_listener_advice(const struct options *o, enum opt_urge
     }
     if (first_guarded > NATS || (remote | local) == 0)
         return NULL;
-    /* The ports between servers are usually on a private network, unless this is a broker with a password for
-     * its devices. A proxy can reach a WebSocket port on loopback. Other ports
+    /* The ports between servers are usually on a private network if their host is written, unless this is a
+     * broker with a password for its devices. A proxy can reach a WebSocket port on loopback. Other ports
      * there matter only if the credentials are meant for local programs. */
     unsigned inner = first_guarded == MQTT && !all[NATS].guarded ? 0 : 1u << ROUTE | 1u << GATEWAY;
+    inner &= ~o->unwritten_hosts;
     unsigned reachable =
         remote | (opt_is_loopback(all[first_guarded].host) ? local : local & 1u << WEBSOCKET);
     bool warns = (reachable & ~inner & ~(o->websocket.by_flag ? 1u << WEBSOCKET : 0)) != 0;
     if (warns != (urgency == OPT_WARNING))
         return NULL;
-    slice remote_ports = ports_text(o, all, remote), local_ports = ports_text(o, all, local);
+    slice remote_ports = ports_text(o, remote), local_ports = ports_text(o, local);
     slice open = remote != 0 ? remote_ports : local_ports;
     slice text = arena_printf(o->arena,
                               "the %s port needs credentials, but %s can use the same %s on %.*s without any",
-                              all[first_guarded].name, remote != 0 ? "anybody" : "local programs",
+                              options_port_name(first_guarded), remote != 0 ? "anybody" : "local programs",
                               first_guarded == MQTT ? "topics" : "subjects", OPT_S(open));
     if (remote != 0 && local != 0)
         text = arena_printf(o->arena, "%.*s, and so can local programs on %.*s", OPT_S(text),
                             OPT_S(local_ports));
     return text.ptr != NULL ? (const char *)text.ptr : "one port needs credentials, but another needs none";
+}
+
+/* ---- ports that are open by accident ---- */
+
+void opt_choose_hosts(struct opt_reader *r)
+{
+    struct options *o = r->o;
+    struct listener all[KINDS];
+    list_listeners(o, all);
+    for (enum kind k = 0; k < KINDS; k++)
+        o->unwritten_hosts |= (unsigned)(all[k].host.len == 0) << k;
+    o->unwritten_hosts |= (unsigned)(o->http_host.len + o->host.len == 0) << OPT_PORT_MONITORING;
+    const slice any = SLICE_LIT("0.0.0.0");
+    if (o->http_host.len == 0)
+        o->http_host = o->host.len > 0 ? o->host : any;
+    if (all[WEBSOCKET].exists && o->websocket.l.host.len == 0)
+        o->websocket.l.host = any;
+    if (all[MQTT].exists && o->mqtt.l.host.len == 0)
+        o->mqtt.l.host = any;
+    if (!all[MQTT].exists || !all[MQTT].guarded || all[NATS].guarded || o->host.len > 0 || o->port != 0)
+        return;
+    o->host = SLICE_LIT("127.0.0.1");
+    o->unwritten_hosts &= ~(1u << NATS);
+    opt_notice(r, NULL,
+               "the NATS port listens only on loopback, because only MQTT clients need a login: write its "
+               "port or host to reach it from elsewhere");
+}
+
+void opt_find_private_ports(struct opt_reader *r)
+{
+    struct options *o = r->o;
+    struct listener all[KINDS];
+    unsigned open = 0;
+    /* Pods can have public addresses, and only a Service publishes their ports. */
+    const char *kubernetes = r->src->variable(r->src->ctx, "KUBERNETES_SERVICE_HOST");
+    if (kubernetes != NULL && kubernetes[0] != '\0')
+        return;
+    list_listeners(o, all);
+    for (enum kind k = 0; k < KINDS; k++)
+        open |= (unsigned)(all[k].exists && !all[k].guarded) << k;
+    if ((o->http_port != 0 || o->https_port != 0) && o->http_password.len == 0)
+        open |= 1u << OPT_PORT_MONITORING;
+    o->private_ports = open & o->unwritten_hosts;
+    /* The password of the websocket block is only asked of NATS clients. */
+    if (all[WEBSOCKET].exists && (o->unwritten_hosts >> WEBSOCKET & 1u) && !verifies(o->websocket.l.tls))
+        o->private_over_websocket = open & (1u << MQTT | 1u << LEAF);
+    if (o->private_ports != 0)
+        opt_notice(
+            r, NULL,
+            "peers with a public address are refused on %.*s, for lack of a login: add users, or write "
+            "the host as 0.0.0.0",
+            OPT_S(ports_text(o, o->private_ports)));
 }

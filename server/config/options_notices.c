@@ -50,13 +50,18 @@ static void note_listeners(struct opt_reader *r)
         opt_notice(r, NULL, "prof_port listens only on loopback: set prof_host to reach it from elsewhere");
 }
 
+static bool is_on_loopback_too(slice host)
+{
+    return opt_is_loopback(host) || slice_eq_str(host, "0.0.0.0") || slice_eq_str(host, "::");
+}
+
 static void note_websocket(struct opt_reader *r)
 {
     const struct options *o = r->o;
     const struct opt_websocket *w = &o->websocket;
     const bool cookies =
         w->jwt_cookie.len + w->user_cookie.len + w->pass_cookie.len + w->token_cookie.len > 0;
-    const bool anonymous = opt_is_loopback(w->l.host) && opt_websocket_admits_anonymous(o);
+    const bool anonymous = is_on_loopback_too(w->l.host) && opt_websocket_admits_anonymous(o);
     if (w->l.port == 0)
         return;
     if (options_websocket_is_for_mqtt(o, false))
@@ -84,9 +89,10 @@ static void note_monitoring(struct opt_reader *r)
 {
     const struct options *o = r->o;
     if ((o->http_port != 0 || o->https_port != 0) && o->http_password.len == 0 &&
-        o->http_origins.count == 0 && opt_is_loopback(o->http_host))
-        opt_notice(r, NULL,
-                   "the monitoring port refuses the pages of other sites: list them in http_origins");
+        o->http_origins.count == 0 && is_on_loopback_too(o->http_host))
+        opt_notice(
+            r, NULL,
+            "the monitoring port refuses the pages of other sites on loopback: list them in http_origins");
 }
 
 static bool has_allow_list(const struct permissions_config *p)

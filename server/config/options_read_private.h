@@ -203,6 +203,11 @@ enum opt_urgency {
 };
 /* Returns the i-th text of that urgency about a guard that the options leave open, or NULL after the last. */
 const char *opt_hardening_advice(const struct options *o, enum opt_urgency urgency, size_t i);
+/* Notes which hosts were not written, and chooses those that differ from 0.0.0.0. Call it before the defaults
+ * of the keys are stored. */
+void opt_choose_hosts(struct opt_reader *);
+/* Finds the ports that refuse public addresses, and adds a notice for them. Call it after all defaults. */
+void opt_find_private_ports(struct opt_reader *);
 /* Returns a text that names each listener without credentials beside one with them, or NULL. */
 const char *opt_unguarded_listener_advice(const struct options *o, enum opt_urgency urgency);
 /* Returns warning number *i about logins that admit strangers, which lives as long as the options. Otherwise

@@ -42,9 +42,12 @@ const char *foreign_page_refusal(const struct options *o, const struct http_requ
 {
     struct websocket_origin from;
     /* No page has the password, and no reply lets another site read it with the browser's credentials. */
-    if (!r->on_loopback || o->http_password.len > 0)
+    const bool is_local_port = websocket_is_loopback(o->http_host);
+    if ((!r->on_loopback && !is_local_port) || o->http_password.len > 0)
         return NULL;
-    if (!websocket_origin_is_local(r->origin) &&
+    /* A page of another origin cannot add a proxy's headers, so they show that a port on all addresses is
+     * published on purpose. */
+    if ((is_local_port || !r->forwarded) && !websocket_origin_is_local(r->origin) &&
         (websocket_origin_read(r->origin, &from) != NULL || !is_listed(o, &from, false)))
         return "a page of another site may not read a port on loopback: list its origin in http_origins";
     if (r->by_browser && has_foreign_host(o, r))

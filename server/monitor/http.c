@@ -2,6 +2,7 @@
 
 #include "base/container_of.h"
 #include "base/duration.h"
+#include "base/memory_admit.h"
 #include "base/must.h"
 #include "base/time_text.h"
 #include "base/url.h"
@@ -34,7 +35,8 @@ struct http_server {
     struct http_config config;
     struct net_listener *listener;
     _Atomic int conns;
-    atomic_bool on_loopback;
+    _Atomic int64_t serving; /* The number of responses that are being built or sent. */
+    _Atomic int64_t largest; /* The size of the largest response so far. */
 };
 
 struct http_conn {
@@ -51,11 +53,12 @@ struct http_conn {
     uint64_t body;                          /* bytes of the request's body so far */
     /* The minor HTTP version of the request: 1 for HTTP/1.1. */
     uint8_t minor;
-    bool has_host, keep_alive;
+    bool has_host, keep_alive, on_loopback;
     /* Reading is paused, because a request is being handled or waits until the previous response is
      * written. */
     bool busy;
-    bool quiet; /* The connection is idle between two requests. */
+    bool is_serving; /* The connection counts in the server's `serving`. */
+    bool quiet;      /* The connection is idle between two requests. */
 };
 
 static struct http_conn *conn_of(struct net_conn *c)
@@ -200,8 +203,15 @@ static void forget_request(struct http_conn *c)
     c->poll = 0;
 }
 
+static void set_serving(struct http_conn *c, bool on)
+{
+    atomic_fetch_add(&c->server->serving, on - c->is_serving);
+    c->is_serving = on;
+}
+
 static void await_next_request_or_close(struct http_conn *c)
 {
+    set_serving(c, false);
     if (!c->keep_alive) {
         schedule_write_poll(c, close_when_written);
         return;
@@ -231,11 +241,15 @@ static void continue_response(void *ctx)
 void http_respond(struct http_request *r, const struct http_reply *reply)
 {
     struct http_conn *c = conn_of_request(r);
+    if (reply->body != NULL && (int64_t)reply->body->len > c->server->largest)
+        c->server->largest = (int64_t)reply->body->len;
     if (!c->conn.closing) {
         send_reply(c, reply, "");
         forget_request(c);
         continue_response(c);
     }
+    if (c->conn.closing)
+        set_serving(c, false);
     body_drop(reply->body);
     net_conn_unhold(&c->conn);
 }
@@ -260,11 +274,23 @@ static void on_request_line(struct http_conn *c, const struct codec_http_event *
 {
     c->minor = e->start.minor;
     c->request = (struct http_request){.head = slice_eq_str(e->start.method, "HEAD"),
-                                       .on_loopback = atomic_load(&c->server->on_loopback),
+                                       .on_loopback = c->on_loopback,
                                        .is_secure = c->conn.tls != NULL};
     c->target = must_malloc(e->start.target.len + 1);
     memcpy(c->target, e->start.target.ptr, e->start.target.len);
     split_target(c, e->start.target.len);
+}
+
+/* Each response may become as large as the largest so far, and takes a multiple of that while it is built.
+ * Two requests and all health checks are always served. */
+static bool has_memory(const struct http_conn *c)
+{
+    const struct http_server *s = c->server;
+    const int64_t each = 4 * s->largest + (512 << 10);
+    const slice path = c->request.path, probe = SLICE_LIT("/healthz");
+    return s->serving < 2 ||
+           (path.len >= probe.len && slice_eq(slice_from(path, path.len - probe.len), probe)) ||
+           memory_admits(c->conn.loop->env->memory, MEMORY_FOR_WORK, each, s->serving * each);
 }
 
 /* Passes the request to the handler, as soon as the previous response is completely written. */
@@ -276,6 +302,11 @@ static void dispatch_request(void *ctx)
         return;
     }
     net_disarm(c->conn.loop, &c->timer);
+    if (!has_memory(c)) {
+        refuse(c, 503, ": the server is near its memory limit");
+        return;
+    }
+    set_serving(c, true);
     net_conn_hold(&c->conn);
     c->server->config.answer(&c->request, c->server->config.ctx);
 }
@@ -453,6 +484,8 @@ static void on_closed(struct net_conn *conn)
     struct http_conn *c = conn_of(conn);
     net_disarm(conn->loop, &c->timer);
     atomic_fetch_sub(&c->server->conns, 1);
+    if (conn->holds == 0) /* Otherwise the response is still being built. */
+        set_serving(c, false);
 }
 
 static void on_free(struct net_conn *conn)
@@ -488,6 +521,9 @@ static void on_accepted(struct net_loop *l, struct env_pipe *pipe, void *ctx)
         return;
     }
     c->server = s;
+    char peer[NET_ADDR_TEXT];
+    net_peer_text(pipe, peer);
+    c->on_loopback = websocket_is_loopback(slice_str(peer));
     c->minor = 1;
     c->conn.write_deadline = WRITE_NS;
     codec_http_init(&c->parser, CODEC_HTTP_REQUESTS);
@@ -526,14 +562,12 @@ struct http_server *http_server_new(const struct http_config *config)
     struct http_server *s = must_calloc(1, sizeof *s);
     s->config = *config;
     s->listener = net_listener_new(config->loops, &listener, s);
+    net_listener_guard(s->listener, config->guard);
     return s;
 }
 
 int http_server_listen(struct http_server *s, const struct env_addr *addr, struct env_addr *bound)
 {
-    char text[NET_ADDR_TEXT];
-    net_addr_text(addr, text);
-    atomic_store(&s->on_loopback, websocket_is_loopback(slice_str(text)));
     return net_listener_open(s->listener, addr, bound);
 }
 

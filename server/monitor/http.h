@@ -13,6 +13,7 @@
 
 #include "base/log.h"
 #include "net/conn.h"
+#include "net/listener.h"
 
 enum {
     HTTP_CONNS_MAX = 4096,
@@ -27,7 +28,7 @@ struct http_request {
     slice query;         /* not decoded, and without '?' */
     slice authorization; /* the value of that header; empty: none */
     slice origin, host;  /* likewise */
-    bool on_loopback;    /* Only this machine can reach the port. */
+    bool on_loopback;    /* The peer has a loopback address. */
     bool is_secure;      /* The request has come over TLS. */
     bool by_browser;     /* It has a header that every browser sends, and that a page cannot remove. */
     bool forwarded;      /* It has a header that proxies add. */
@@ -48,6 +49,7 @@ struct http_server;
 struct http_config {
     struct net_loops *loops;
     struct log *log;
+    struct net_guard guard;
     /* [any loop] Returns a reference to the TLS context for a new connection, or NULL for plain HTTP. The
      * callback may be NULL too. */
     struct net_tls_context *(*tls)(void *ctx);

@@ -11,6 +11,7 @@
 #include "base/path.h"
 
 #include "base/errtext.h"
+#include "server/wiring/exposure.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -311,6 +312,7 @@ bool monitor_listen(struct monitor *m)
     }
     struct http_config config = {.loops = m->config.host->loops,
                                  .log = log_of(m),
+                                 .guard = exposure_guard(m->config.host, OPT_PORT_MONITORING),
                                  .tls = get_tls_context,
                                  .answer = on_request,
                                  .ctx = m};

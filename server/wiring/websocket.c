@@ -12,6 +12,7 @@
 #include "net/listener.h"
 #include "server/console/console.h"
 #include "websocket/upgrade.h"
+#include "server/wiring/exposure.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -130,6 +131,13 @@ static void on_open(void *ctx, struct websocket_upgrade *d, const struct websock
                                 : r.path == WEBSOCKET_LEAF ? o->leafnodes.tls
                                                            : NULL;
     const char *refusal = refusal_of(o, r.path, tls);
+    const enum opt_port_kind kind = r.path == WEBSOCKET_MQTT ? OPT_PORT_MQTT : OPT_PORT_LEAF;
+    if ((r.path == WEBSOCKET_MQTT || r.path == WEBSOCKET_LEAF) && (o->private_over_websocket >> kind & 1u)) {
+        char address[NET_ADDR_TEXT];
+        websocket_upgrade_peer(d, address);
+        if (exposure_refuses(s->clients, kind, address))
+            return;
+    }
     if (r.has_foreign_cookies)
         log_limited(s->clients->log, LOG_WRN,
                     "Ignored the login cookies of a page of another site: list that in "
@@ -202,6 +210,7 @@ int websocket_server_listen(struct websocket_server *s, const struct options *o)
         return 0;
     uint16_t port = l->port < 0 ? 0 : (uint16_t)l->port;
     s->listener = net_listener_new(s->clients->loops, &handler, s);
+    net_listener_guard(s->listener, exposure_guard(s->clients, OPT_PORT_WEBSOCKET));
     int bound = net_listener_open_host(s->listener, s->clients->env, (const char *)l->host.ptr, port);
     if (bound < 0) {
         log_ftl(s->clients->log, "Unable to listen for websocket connections: listen tcp %.*s:%u: bind: %s",

@@ -206,6 +206,7 @@ struct gateways *gateways_new(const struct gateways_options *o, struct fabric *f
     atomic_init(&gs->next_gid, 1);
     pthread_mutex_init(&gs->lock, NULL);
     gs->listener = net_listener_new(o->params.loops, &handler, gs);
+    net_listener_guard(gs->listener, o->params.guard);
     o->params.delivery->gateways = gateways_optimistic;
     o->params.delivery->gateways_ctx = gs;
     atomic_store(&o->params.delivery->gateways_open_by, INT64_MAX);

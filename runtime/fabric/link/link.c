@@ -278,6 +278,11 @@ static const struct net_conn_handler handler = {.bytes = link_on_bytes,
                                                 .closed = on_closed,
                                                 .free = on_free};
 
+bool link_owns(const struct net_conn *conn)
+{
+    return conn->handler == &handler;
+}
+
 /* ---- creation ---- */
 
 static void make_label(struct link *l)

@@ -19,6 +19,7 @@
 #include "fabric/link/compression.h"
 #include "fabric/link/dial.h"
 #include "net/addr.h"
+#include "net/listener.h"
 #include "base/log_budget.h"
 #include "net/conn.h"
 #include "net/tls.h"
@@ -56,10 +57,14 @@ struct link_params {
     int64_t auth_timeout;                         /* ns; 0: that of the settings */
     struct compression compression;               /* all zero: this kind does not support compression */
     struct net_tls_context *tls;                  /* NULL: none */
-    slice tls_name; /* TLS server name for a peer dialled by IP address; empty: that address */
+    slice tls_name;         /* TLS server name for a peer dialled by IP address; empty: that address */
+    struct net_guard guard; /* for the listener */
     /* The log budgets that all accepted connections share: [0] before their authentication, [1] after it. */
     struct log_budget log_budgets[2]; /* It must be the last member, for link_params_copy. */
 };
+
+/* Returns whether the connection belongs to a link. */
+bool link_owns(const struct net_conn *);
 
 /* Returns the parameters with new budgets. An assignment would race with the links that use the old ones. */
 static inline struct link_params link_params_copy(const struct link_params *from)

@@ -6,7 +6,7 @@
 #include "codec/bytes.h"
 
 #include "base/duration.h"
-#include "base/memory_budget.h"
+#include "base/memory_admit.h"
 #include "base/must.h"
 #include <assert.h>
 #include <midge/headers.h>
@@ -141,6 +141,27 @@ static bool has_memory(const struct js_api *api, const struct js_api_request *r)
     return r->data.len <= LARGE || memory_budget_admits(api->options.memory, COPIES * (int64_t)r->data.len);
 }
 
+/* The replies of tasks are built later, so those that are running count as promised. A few always run, so
+ * that an operator can look at a full server. */
+static bool may_read(const struct js_api *api, const struct route *route)
+{
+    enum { TASK_BYTES = 4 << 10, FEW_TASKS = 256 };
+    return !is_read_only(route) ||
+           memory_admits(api->options.memory, MEMORY_FOR_WORK, TASK_BYTES,
+                         (int64_t)api->tasks * TASK_BYTES) ||
+           api->tasks < FEW_TASKS;
+}
+
+bool call_may_create(struct js_call *call)
+{
+    /* The other changes that are running may not have created their objects yet. */
+    enum { OBJECT_BYTES = 32 << 10 };
+    const struct js_api *api = call->api;
+    return memory_admits(api->options.memory, MEMORY_FOR_OBJECT, OBJECT_BYTES + 4 * (int64_t)call->r.data.len,
+                         (int64_t)(api->inflight - api->info_inflight - 1) * OBJECT_BYTES) ||
+           js_fail(&call->failure, JS_ERR_INSUFFICIENT_RESOURCES);
+}
+
 void js_api_request(struct js_api *api, const struct js_api_request *r, int64_t now)
 {
     const struct route *route = js_route_find(r->subject, slice_eq(r->account, api->options.system_account));
@@ -152,8 +173,12 @@ void js_api_request(struct js_api *api, const struct js_api_request *r, int64_t 
         has_room(api, r->account, route) && has_memory(api, r) ? call_new(api, route, r, now) : NULL;
     if (call == NULL)
         count_dropped_request(api, now);
-    else if (call_is_ours(call, route->asked))
+    else if (!call_is_ours(call, route->asked))
+        return;
+    else if (may_read(api, route))
         route->start(call);
+    else
+        call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
 void js_api_refuse(struct js_api *api, const struct js_api_request *r, enum js_error error, int64_t now)
@@ -337,7 +362,8 @@ struct js_task *call_tasks(struct js_call *call, enum js_task_kind kind, size_t 
     call->texts = calloc(count, sizeof(*call->texts));
     if (call->tasks == NULL || call->texts == NULL)
         return NULL;
-    call->task_count = count;
+    call->api->tasks += count - call->task_room;
+    call->task_count = call->task_room = count;
     for (size_t i = 0; i < count; i++) {
         call->tasks[i] = (struct js_task){.kind = kind,
                                           .account = call->r.account,
@@ -454,6 +480,7 @@ void call_drop(struct js_call *call)
     else
         api->calls = call->next;
     api->inflight--;
+    api->tasks -= call->task_room;
     api->info_inflight -= is_read_only(call->route);
     --*call->inflight;
     free(call);
@@ -528,7 +555,7 @@ static const char *limit_description(enum js_error error)
 void call_refuse(struct js_call *call)
 {
     const struct js_api_sink *sink = &call->api->options.sink;
-    if (call->failure.is_provisional && sink->postpone != NULL && sink->postpone(sink->ctx)) {
+    if (sink->postpone != NULL && sink->postpone(sink->ctx, call->r.reply, &call->failure)) {
         call_drop(call);
         return;
     }

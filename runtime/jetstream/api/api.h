@@ -229,9 +229,9 @@ struct js_api_sink {
     /* Returns true if the stored stream could not be recovered and nothing is about to open it. May be
      * NULL. */
     bool (*has_failed)(void *ctx, slice account, slice stream);
-    /* Is called for a provisional refusal. Returns true if the sink will pass the request again, and the
+    /* Is called for each refusal. Returns true if the sink will pass or refuse the request again, and the
      * refusal is dropped. May be NULL. */
-    bool (*postpone)(void *ctx);
+    bool (*postpone)(void *ctx, slice reply, const struct js_failure *);
 };
 
 /* The engine borrows the slices and `meta` for its lifetime. */
@@ -253,11 +253,11 @@ struct js_api_options {
     /* The bytes that the sink needs to start a task. The engine allocates them before it takes a stream or
      * consumer out of `meta`, which it cannot undo. */
     size_t task_room;
-    struct log *change_log;             /* Gets a line for each change that a client makes. May be NULL. */
-    const struct memory_budget *memory; /* may be NULL */
-    bool lenient;                       /* accept requests with unknown JSON fields, and log a warning */
-    slice cluster;                      /* the cluster's name */
-    bool clustered;                     /* this server is part of a JetStream cluster */
+    struct log *change_log;       /* Gets a line for each change that a client makes. May be NULL. */
+    struct memory_budget *memory; /* may be NULL */
+    bool lenient;                 /* accept requests with unknown JSON fields, and log a warning */
+    slice cluster;                /* the cluster's name */
+    bool clustered;               /* this server is part of a JetStream cluster */
 };
 
 /* ---- lifecycle and requests ---- */

@@ -18,6 +18,7 @@ struct js_api {
     struct js_api_options options;
     struct js_call *calls; /* the unfinished calls */
     size_t inflight;
+    size_t tasks;         /* The number of tasks for which the unfinished calls have room. */
     size_t info_inflight; /* The number of unfinished calls that request names, lists or infos. */
     /* The unfinished calls by account hash: [0] counts changes, [1] names, lists and infos. */
     size_t by_account[API_SHARES][2];
@@ -57,6 +58,7 @@ struct js_call {
     slice stream;
     slice consumer;
     struct js_task *tasks;
+    size_t task_room; /* The number of tasks that were allocated. */
     size_t task_count;
     /* For a list: the tasks without a result, plus one while they are being issued. */
     size_t waiting;
@@ -248,5 +250,8 @@ void finish_stream_list(struct js_call *, const struct js_task_result *);
 void gather_stream(struct js_call *, size_t task, const struct js_task_result *);
 void finish_consumer_list(struct js_call *, const struct js_task_result *);
 void gather_consumer(struct js_call *, size_t task, const struct js_task_result *);
+
+/* Returns whether the server has the memory for another stream or consumer. Otherwise it sets the failure. */
+bool call_may_create(struct js_call *);
 
 #endif

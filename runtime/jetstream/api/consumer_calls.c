@@ -231,6 +231,8 @@ static enum catalog_verdict put_consumer_in_catalog(struct js_call *call, struct
     *c = catalog_consumer(s, call->consumer);
     if (*c != NULL)
         keep_start(&config, &(*c)->config);
+    else if (!call_may_create(call))
+        return CATALOG_REFUSED;
     struct consumer_config own;
     struct codec_json_pair *marked = NULL;
     bool counted = (config.direct || config.sourcing) &&

@@ -88,7 +88,8 @@ static enum catalog_verdict create_in_catalog(struct js_call *call, struct catal
         js_fail(&call->failure, JS_ERR_STREAM_MISMATCH);
     else if (js_name_has_separator(call->stream))
         js_fail(&call->failure, JS_ERR_STREAM_NAME_CONTAINS_PATH_SEPARATORS);
-    else if (keep_settings(call, &d->config) && check_consumer_settings(call, &d->config))
+    else if ((catalog_stream(a, call->stream) != NULL || call_may_create(call)) &&
+             keep_settings(call, &d->config) && check_consumer_settings(call, &d->config))
         return catalog_stream_create(a, &d->config, d->pedantic, call->now, s, &call->failure);
     return CATALOG_REFUSED;
 }

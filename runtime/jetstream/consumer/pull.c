@@ -5,6 +5,7 @@
 #include "base/pull_cancel.h"
 #include "account/grants.h"
 #include "jetstream/consumer/unfinished.h"
+#include "base/memory_admit.h"
 
 #include <midge/ack.h>
 #include <midge/duration.h>
@@ -177,6 +178,15 @@ void consumer_replica_checked(struct consumer *c, int64_t ticket)
     make_ready(c);
 }
 
+/* A consumer's first pulls are always taken, so that workers can drain a full server. */
+static bool has_memory(const struct consumer *c, slice reply)
+{
+    enum { FEW_REQUESTS = 8, REQUEST_BYTES = 512 };
+    return c->waiting.count < FEW_REQUESTS ||
+           memory_admits((struct memory_budget *)(uintptr_t)c->stream->memory, MEMORY_FOR_OBJECT,
+                         REQUEST_BYTES + (int64_t)reply.len, 0);
+}
+
 static void queue_request(struct consumer *c, const struct consumer_request *asked,
                           const struct codec_pull *p, int64_t now)
 {
@@ -188,7 +198,7 @@ static void queue_request(struct consumer *c, const struct consumer_request *ask
     if (!admit_no_wait(c, asked, p, now))
         return;
     struct request *r = make_request(p, asked->reply, now);
-    if (waiting_add(c, r)) {
+    if (has_memory(c, asked->reply) && waiting_add(c, r)) {
         r->worker = worker_of_request(c, asked);
         if (!asked->late || !p->no_wait)
             await_replica(c, r, now);

@@ -1,6 +1,7 @@
 /* The lists of subjects and of deleted sequences in a stream's info, as a task of the stream's long work. */
 #include "jetstream/stream/stream_private.h"
 
+#include "base/memory_admit.h"
 #include "store/listing.h"
 
 #include <stdlib.h>
@@ -79,7 +80,9 @@ static void free_listing(struct long_task *task)
 static void fail(stream_listed_fn done, void *ctx, enum store_rc rc, bool of_deleted)
 {
     struct js_failure why = {0};
-    if (rc == STORE_TOO_MANY && !of_deleted)
+    if (rc == STORE_NO_MEMORY)
+        js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
+    else if (rc == STORE_TOO_MANY && !of_deleted)
         js_fail_text(&why, JS_ERR_STREAM_GENERAL, "%s",
                      "subjects_filter matches too many subjects in the tier");
     else if (rc == STORE_TOO_MANY)
@@ -95,10 +98,15 @@ static enum long_step listing_step(struct long_task *task, size_t budget, int64_
     struct listing *l = CONTAINER_OF(task, struct listing, task);
     (void)now;
     l->budget = budget;
+    const size_t before = l->subjects.text.len + l->deleted.text.len;
     enum store_rc rc = l->subjects.complete ? STORE_OK : tiering_result(l->stream, list_subjects(l));
     if (rc == STORE_OK && !l->deleted.complete)
         rc = tiering_result(l->stream, list_deleted(l));
-    if (!codec_out_ok(&l->subjects.text) || !codec_out_ok(&l->deleted.text))
+    /* The steps of many listings alternate, so they all grow at once. */
+    const size_t grown = l->subjects.text.len + l->deleted.text.len - before;
+    if (!codec_out_ok(&l->subjects.text) || !codec_out_ok(&l->deleted.text) ||
+        (rc == STORE_MORE && !memory_admits((struct memory_budget *)(uintptr_t)l->stream->options.memory,
+                                            MEMORY_FOR_REPLY, (int64_t)grown, 0)))
         rc = STORE_NO_MEMORY;
     if (rc == STORE_MORE || rc == STORE_AGAIN)
         return step_result(rc);

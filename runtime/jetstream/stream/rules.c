@@ -341,12 +341,24 @@ static bool adds_to_file_index(const struct incoming *d)
     return rc == STORE_NOT_FOUND || (rc == STORE_OK && on.msgs == 0);
 }
 
+/* The budget learns the sizes of the indexes only now and then, so the stream also estimates its own. */
+static bool index_has_room(const struct incoming *d)
+{
+    const struct memory_budget *b = d->s->options.memory;
+    struct store_state st;
+    if (memory_budget_pressure(b) < MEMORY_FULL)
+        return true;
+    store_state(d->s->store, &st);
+    return memory_budget_admits_subject(b) &&
+           (st.num_subjects * d->subject.len < (uint64_t)b->limit / 32 || memory_budget_admits(b, 0));
+}
+
 enum verdict rule_server_room(struct incoming *d)
 {
     const struct stream_quota *q = &d->s->options.quota;
     bool has_room = q->server_has_room(q->ctx, false) ||
                     (replaces_in_memory(d) && q->server_has_room(q->ctx, true)) || mqtt_drain_admits(d);
-    has_room = has_room && (memory_budget_admits_subject(d->s->options.memory) || !adds_to_file_index(d));
+    has_room = has_room && (index_has_room(d) || !adds_to_file_index(d));
     return has_room ? check_disk_room(d) : refuse(d, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 

@@ -260,28 +260,29 @@ static void test_profiles_stay_on_loopback(void)
     for (size_t i = 0; i < COUNT(rows); i++) {
         struct options *o = sim_options_of(rows[i][0]);
         CU_ASSERT(slice_eq_str(options_prof_host(o), rows[i][1]));
-        CU_ASSERT_EQUAL(o->notices != NULL, i == 0);
+        CU_ASSERT_EQUAL(occurrences(notices_of(rows[i][0]), "prof_port"), i == 0);
         options_free(o);
     }
 }
 
 static void test_each_stricter_listener_gets_a_notice(void)
 {
-#define BROKER "server_name: s, jetstream {}, mqtt { port: 1, authorization { token: t } }\n"
+#define BROKER "server_name: s, jetstream {}, mqtt { listen: \"10.0.0.1:1\", authorization { token: t } }\n"
     static const char *const rows[][2] = {
         {BROKER WS(""), "guard_websocket to false"},
-        {BROKER WS("") "hardening { guard_websocket: false }", NULL},
+        {BROKER WS("host: 10.0.0.1") "hardening { guard_websocket: false }", NULL},
         {WS("host: 127.0.0.1"), "allowed_origins"},
         {WS("host: 127.0.0.1, authorization { token: t }"), NULL},
         {WS("token_cookie: t"), "allowed_origins"},
-        {WS("token_cookie: t, allowed_origins: \"https://a.invalid\""), NULL},
+        {WS("host: 10.0.0.1, token_cookie: t, allowed_origins: \"https://a.invalid\""), NULL},
         {"http: \"127.0.0.1:1\"", "http_origins"},
         {"http: 1", NULL},
+        {"http: \"0.0.0.0:1\"", "http_origins"},
         {"proxy_protocol: true", "proxy_protocol_from"},
         {BROKER "rate_limit { msgs: 1 }", "counts MQTT wills"},
     };
     for (size_t i = 0; i < COUNT(rows); i++) {
-        const char *all = notices_of(rows[i][0]);
+        const char *all = notices_of(token_format("host: 10.0.0.1\n%s", rows[i][0]));
         CU_ASSERT(rows[i][1] == NULL ? all[0] == '\0' : occurrences(all, rows[i][1]) == 1);
     }
 }

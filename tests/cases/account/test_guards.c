@@ -95,8 +95,8 @@ static void test_only_what_the_configuration_shows_to_be_open_is_a_warning(void)
     const char *warnings = warnings_of(example(false));
     CU_ASSERT_PTR_NOT_NULL(strstr(warnings, "check_targets"));
     CU_ASSERT_PTR_NULL(strstr(warnings, "dead_letter_subjects"));
-    const char *ordinary =
-        LISTEN JETSTREAM "http: 8222\ncluster { name: c, port: 6222, routes: [\"nats://h:1\"] }\n" ACCOUNT(
+    const char *ordinary = LISTEN JETSTREAM
+        "http: 8222\ncluster { name: c, listen: 0.0.0.0:6222, routes: [\"nats://h:1\"] }\n" ACCOUNT(
             "jetstream {max_file: 1M, max_consumers: 5}", "");
     CU_ASSERT_STRING_EQUAL(warnings_of(ordinary), "");
     CU_ASSERT_EQUAL(occurrences(all_advice_of(ordinary), "same subjects on the cluster port without any"), 1);
@@ -110,7 +110,7 @@ static void test_each_listener_without_credentials_is_named(void)
     static const struct {
         const char *config, *warning, *hint;
     } rows[] = {
-        {BROKER, NEEDS "anybody can use the same topics on the NATS port without any\n", ""},
+        {BROKER "port: 4222", NEEDS "anybody can use the same topics on the NATS port without any\n", ""},
         {BROKER LOCAL, "", NEEDS "local programs can use the same topics on the NATS port without any\n"},
         {BROKER LOCAL "websocket { port: 80, no_tls: true }\nhardening { guard_websocket: false }",
          NEEDS "anybody can use the same topics on the WebSocket port without any, and so can local programs "
@@ -118,8 +118,9 @@ static void test_each_listener_without_credentials_is_named(void)
          ""},
         {BROKER LOCAL "websocket { port: 80, no_tls: true }", "",
          NEEDS "local programs can use the same topics on the NATS port without any\n"},
-        {BROKER "leafnodes { port: 7422 }\ncluster { name: c, port: 6222, routes: [\"nats://h:1\"] "
-                "}\ngateway { name: c, port: 7222 }",
+        {BROKER
+         "port: 4222, leafnodes { port: 7422 }\ncluster { name: c, port: 6222, routes: [\"nats://h:1\"] "
+         "}\ngateway { name: c, port: 7222 }",
          NEEDS
          "anybody can use the same topics on the NATS, leaf node, cluster and gateway ports without any\n",
          ""},

@@ -372,7 +372,62 @@ static void a_consumer_waits_for_a_leader_that_can_be_elected(void)
     rig_close(&rig);
 }
 
+static void a_cut_off_meta_leader_does_not_say_not_found(void)
+{
+    static const char *const requests[] = {"$JS.API.STREAM.DELETE.T", "$JS.API.STREAM.INFO.T",
+                                           "$JS.API.STREAM.PURGE.T", "$JS.API.CONSUMER.DELETE.S.C"};
+    for (size_t i = 0; i < sizeof requests / sizeof requests[0]; i++) {
+        open_stream("", 1);
+        CU_ASSERT_FATAL(rig_lead_meta(&rig, 2) && rig_expect(&rig, 2, requests[i], "", "not found"));
+        rig_isolate(&rig, 2, true);
+        CU_ASSERT(rig_expect(&rig, 2, requests[i], "", "\"err_code\":10008"));
+        rig_close(&rig);
+    }
+}
+
+static void a_mirror_beside_its_origin_answers_only_in_its_silence(void)
+{
+    const char *last = "{\"last_by_subj\":\"s.0\"}";
+    for (unsigned servers = 1; servers <= 3; servers += 2) {
+        unsigned order[RIG_SERVERS_MAX];
+        rig_open(&rig, 1, servers, "");
+        CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.S",
+                                  "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_direct\":true}",
+                                  "created") &&
+                        rig_await(&rig, 0, "s.0", "x", "\"seq\":1"));
+        CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.M",
+                                  servers == 1
+                                      ? "{\"name\":\"M\",\"mirror\":{\"name\":\"S\"}}"
+                                      : "{\"name\":\"M\",\"mirror\":{\"name\":\"S\"},\"num_replicas\":3}",
+                                  "\"mirror_direct\":true"));
+        rig_run(&rig, 10 * RIG_SECOND);
+        for (unsigned i = 0; i < 30; i++)
+            CU_ASSERT(rig_expect(&rig, i % servers, GET, last, "Nats-Stream: S\r\n"));
+        if (servers > 1 && rig_replicas(&rig, 0, order) == 1) {
+            rig_kill(&rig, order[0]);
+            CU_ASSERT(rig_await(&rig, order[1], GET, last, "Nats-Stream: M\r\n") && strstr(rig.reply, STALE));
+        }
+        rig_close(&rig);
+    }
+}
+
+static void a_leader_whose_api_waits_for_the_disk_hands_over(void)
+{
+    open_stream("", 1);
+    sim_server_stall(rig.servers[0], SIM_STALL_API);
+    rig_run(&rig, 20 * RIG_SECOND);
+    CU_ASSERT(rig_expect(&rig, 1, STREAM_INFO, "", "\"leader\":\"s") &&
+              !strstr(rig.reply, "\"leader\":\"s1"));
+    CU_ASSERT(rig_publish(&rig, 1, 2, 3, 1, 20));
+    sim_server_stall(rig.servers[0], SIM_STALL_NONE);
+    CU_ASSERT(rig_await_copy(&rig, 0, 3) && rig_lead(&rig, 0));
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_leader_whose_api_waits_for_the_disk_hands_over),
+    UNIT_TEST(a_cut_off_meta_leader_does_not_say_not_found),
+    UNIT_TEST(a_mirror_beside_its_origin_answers_only_in_its_silence),
     UNIT_TEST(a_consumer_waits_for_a_leader_that_can_be_elected),
     UNIT_TEST(a_new_disk_confirms_no_replaced_leader),
     UNIT_TEST(a_stalled_disk_leaves_the_gets_to_the_others),

@@ -409,7 +409,77 @@ static void a_large_index_takes_no_more_subjects(void)
     close_limited();
 }
 
+static void unfinished_messages_keep_to_the_memory_limit(void)
+{
+    enum { SENDERS = 40 };
+    struct sim_client *senders[SENDERS];
+    open_limited();
+    struct sim_client *quiet = rig_client(&rig, 0, false);
+    for (unsigned i = 0; i < SENDERS; i++)
+        senders[i] = rig_client(&rig, 0, false);
+    sim_client_send(quiet, "SUB small 7\r\nPUB small %d\r\n%0*d", SIZE, SIZE - 1, 0);
+    for (unsigned i = 0; i < SENDERS; i++) {
+        sim_client_send(senders[i], "PUB x 1000000\r\n");
+        for (unsigned part = 0; part < 100; part++)
+            sim_client_send(senders[i], "%0*d", SIZE, 0);
+    }
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT(budget.closed > SENDERS / 2 && budget.closed < SENDERS);
+    sim_client_send(quiet, "0\r\n");
+    CU_ASSERT_EQUAL(sim_client_count(quiet, "MSG small 7"), 1);
+    close_limited();
+}
+
+static void a_full_server_creates_nothing_but_deletes(void)
+{
+    const char *consumer = "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"N\"}}";
+    open_limited();
+    create_stream("file");
+    create_consumer(0);
+    base = budget.limit / 100 * 86; /* Memory streams have stopped, and a new consumer may drain them. */
+    memory_budget_refresh(&budget);
+    create_consumer(1);
+    base = budget.limit / 100 * 89;
+    memory_budget_refresh(&budget);
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.CREATE.S.N", consumer, "10023"));
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.T", "{\"name\":\"T\"}", "10023"));
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.RESTORE.T", "{\"config\":{\"name\":\"T\"}}", "10023"));
+    create_consumer(0); /* It exists already. */
+    struct sim_client *c = rig_client(&rig, 0, false);
+    for (unsigned i = 0; i < 20; i++)
+        sim_client_send(c, "PUB $JS.API.CONSUMER.MSG.NEXT.S.C0 _A.%u 1\r\n1\r\n", i);
+    CU_ASSERT_EQUAL(read_all(c, "409 Exceeded MaxWaiting"), 12);
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.INFO.S.C0", "", "\"num_waiting\":8"));
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.PURGE.S", "", "\"success\":true"));
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.DELETE.S.C1", "", "\"success\":true"));
+    base = 4 * MIB;
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.CREATE.S.N", consumer, "num_pending"));
+    close_limited();
+}
+
+static void lists_are_refused_before_they_are_built(void)
+{
+    enum { LISTS = 200 };
+    open_limited();
+    create_stream("file");
+    for (unsigned i = 0; i < 50; i++)
+        create_consumer(i);
+    struct sim_client *c = rig_client(&rig, 0, false);
+    sim_server_stall(rig.servers[0], SIM_STALL_ALL);
+    for (unsigned i = 0; i < LISTS; i++)
+        sim_client_send(c, "PUB $JS.API.CONSUMER.LIST.S _A.%u 0\r\n\r\n", i);
+    rig_run(&rig, RIG_SECOND / 10);
+    sim_server_stall(rig.servers[0], SIM_STALL_NONE);
+    const unsigned refused = read_all(c, "10023");
+    CU_ASSERT(refused > 0 && refused < LISTS);
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.LIST.S", "", "\"total\":50"));
+    close_limited();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(unfinished_messages_keep_to_the_memory_limit),
+    UNIT_TEST(a_full_server_creates_nothing_but_deletes),
+    UNIT_TEST(lists_are_refused_before_they_are_built),
     UNIT_TEST(many_streams_share_the_room_for_queues),
     UNIT_TEST(connections_and_subscriptions_end_at_the_limit),
     UNIT_TEST(a_large_index_takes_no_more_subjects),

@@ -159,7 +159,7 @@ static void test_check(void)
         {"-t", 1, "", "nats-server: must specify [-c, --config] option to check configuration file syntax\n"},
         {"-t -c good.conf", 0, "",
          "nats-server: configuration file good.conf is valid "
-         "(sha256:797533ebd0dfba7d34a0f9337ecf147e442871f48ddfd07ed751575a5737267e)\n"},
+         "(sha256:d746e68c0a2972bb507e79ed8ed78479684ba3901582e5d8135285a945151927)\n"},
         {"-t -c warn.conf", 1, "",
          "nats-server: warn.conf:1:15: invalid use of field \"timeout\": timeout of 100 (100.000000 seconds) "
          "is high, "
@@ -175,7 +175,7 @@ static void test_check(void)
         {"-c cross.conf", 1, "",
          "nats-server: max_payload (134217728) cannot be higher than max_pending (67108864)\n"},
     };
-    config_folder_text("good.conf", "port: 4222");
+    config_folder_text("good.conf", "host: 127.0.0.1");
     config_folder_text("warn.conf", "authorization {timeout: 100}");
     config_folder_text("empty.conf", "");
     config_folder_text("bad.conf", "nonsense: x");

@@ -316,11 +316,57 @@ static bool was_served(struct js_clustered *c, const struct internal_msg *m, enu
     return late;
 }
 
-bool js_clustered_postpone(void *node)
+bool js_clustered_postpone(void *node, slice reply, const struct js_failure *f)
 {
-    struct clustered_api *api = ((struct js_node *)node)->clustered->api;
-    api->needs_room = api->may_wait_for_room;
-    return api->needs_room;
+    const struct js_clustered *c = ((struct js_node *)node)->clustered;
+    if (c == NULL)
+        return false;
+    struct clustered_api *api = c->api;
+    if (f->is_provisional)
+        return api->needs_room = api->may_wait_for_room;
+    if (reply.len == 0 || !slice_eq(reply, api->serving) || c->lead == NULL ||
+        (f->error != JS_ERR_STREAM_NOT_FOUND && f->error != JS_ERR_CONSUMER_NOT_FOUND) ||
+        (api->is_read && atomic_load(&c->node->stale_reads) == JS_STALE_ALL))
+        return false;
+    api->unknown_name = f->error;
+    return true;
+}
+
+/* A refusal that says "not found". A successor of this meta leader may have created the name. */
+struct unknown_name {
+    struct held_request held; /* Must be the first member. */
+    struct leader_waiter waiter;
+    struct js_clustered *clustered;
+    enum js_error error;
+};
+
+/* The request is not served again, because it must not take effect after later ones. */
+static void refuse_unknown_name(struct leader_waiter *w, enum leader_verdict verdict)
+{
+    struct unknown_name *u = CONTAINER_OF(w, struct unknown_name, waiter);
+    struct js_clustered *c = u->clustered;
+    if (verdict != LEADER_CLOSED && js_cluster_meta(c->node->cluster) != NULL) {
+        c->api->refusal = verdict == LEADER_CONFIRMED ? u->error : JS_OK;
+        js_clustered_request(c, &u->held.msg, REQUEST_OVERDUE);
+        c->api->refusal = JS_OK;
+    }
+    held_free(&u->held);
+}
+
+static void await_confirmation(struct js_clustered *c, const struct internal_msg *m, enum js_error error)
+{
+    struct group_member *meta = &c->api->meta;
+    struct unknown_name *u = held_new(&c->api->unconfirmed, HELD_CONFLICTS, sizeof *u, m);
+    if (u == NULL) {
+        js_clustered_request(c, m, REQUEST_OVERDUE);
+        return;
+    }
+    u->waiter.fn = refuse_unknown_name;
+    u->clustered = c;
+    u->error = error;
+    meta->node = c->node;
+    meta->config.name = SLICE_LIT("_meta_");
+    leader_check_wait(meta, &u->waiter);
 }
 
 /* A client may have just made room, by a delete or purge that the other servers have not reported yet. */
@@ -375,10 +421,13 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
     c->api->needs_lead = c->api->needs_commit = c->api->needs_room = false;
     c->api->may_wait_for_room = c->node->api_loop->now - l->came < ROOM_WAIT;
     c->api->needs_stream = NULL;
+    c->api->serving = stage != REQUEST_OVERDUE ? l->reply : SLICE_EMPTY;
+    c->api->unknown_name = JS_OK;
     if (stage == REQUEST_OVERDUE ||
         (info.joining && c->lead != NULL && !slice_eq(r.account, c->system->name) &&
          !announcements_have_server(&c->announcements, info.server, c->node->api_loop->now)))
-        js_api_refuse(c->node->api, &r, JS_ERR_CLUSTER_NOT_AVAIL, js_node_wall(c->node));
+        js_api_refuse(c->node->api, &r, c->api->refusal != JS_OK ? c->api->refusal : JS_ERR_CLUSTER_NOT_AVAIL,
+                      js_node_wall(c->node));
     else
         js_api_request(c->node->api, &r, js_node_wall(c->node));
     c->api->asks_handover = false;
@@ -391,8 +440,11 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
     else if (c->api->needs_stream != NULL)
         js_clustered_await_stream_leader(c->api->needs_stream, l);
     c->api->may_wait_for_room = false;
+    c->api->serving = SLICE_EMPTY;
     if (c->api->needs_room)
         await_room(c, l);
+    else if (c->api->unknown_name != JS_OK)
+        await_confirmation(c, l, c->api->unknown_name);
     send_due_replies(c);
 }
 
@@ -521,6 +573,7 @@ void js_clustered_stop(struct js_node *n, struct net_loop *l)
     leader_wait_drop(&c->api->for_lead);
     leader_wait_drop(&c->api->for_commit);
     leader_wait_drop(&c->api->for_room);
+    leader_check_close(&c->api->meta);
     js_stored_end(c);
     net_disarm(l, &c->accounts->timer);
     js_clustered_close_table(c);

@@ -11,6 +11,7 @@
 #include "jetstream/assignments/served.h"
 #include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/handover/leader_wait.h"
+#include "jetstream/node/replica/group_member.h"
 
 enum { CLUSTERED_SUBS = 6, CLUSTERED_LANES = 64 };
 
@@ -34,6 +35,9 @@ struct clustered_api {
     struct leader_wait for_lead;
     struct leader_wait for_commit; /* Info requests for unknown assets, which the next commit may create. */
     struct leader_wait for_room;   /* Changes that were refused provisionally, and wait for newer reports. */
+    /* The refusals of unknown names that wait until a quorum has confirmed this meta leader. */
+    struct group_member meta;
+    struct held_budget unconfirmed;
 
     /* These describe the request that js_clustered_request is serving, and mean nothing outside that call. */
     bool is_read;       /* The request changes nothing. */
@@ -42,6 +46,9 @@ struct clustered_api {
     bool needs_lead;
     bool needs_commit;                  /* The request waits in `for_commit`. */
     struct hosted_stream *needs_stream; /* The stream for whose leader the request waits, or NULL. */
+    slice serving;                      /* The reply subject of the request. */
+    enum js_error unknown_name;         /* The refusal that waits in `unconfirmed`, or JS_OK. */
+    enum js_error refusal; /* The error for a request in the stage REQUEST_OVERDUE, if it is not 10008. */
     bool may_wait_for_room;
     bool needs_room; /* The request waits in `for_room`. */
 };
@@ -70,8 +77,9 @@ void js_clustered_send(struct js_clustered *, slice subject, struct codec_out *b
 enum js_disposition js_clustered_responder(void *node, enum js_request_scope, slice account, slice stream,
                                            slice consumer, struct js_failure *);
 /* Returns whether the request that is being served will be served again after newer reports of the servers.
- * That ends two seconds after its arrival. It is the `postpone` callback of struct js_api_sink. */
-bool js_clustered_postpone(void *node);
+ * That ends two seconds after its arrival. It also holds back that a name is unknown, until a quorum has
+ * confirmed the meta leader. It is the `postpone` callback of struct js_api_sink. */
+bool js_clustered_postpone(void *node, slice reply, const struct js_failure *);
 /* Returns this server's role for a stream, or for its consumer if that is not NULL. Every replica of a
  * consumer returns API_LEADS, because only the stream's loop knows the consumer's leader. */
 enum api_role js_clustered_role(void *clustered, const struct asset_stream *, const struct asset_consumer *);

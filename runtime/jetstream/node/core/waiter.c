@@ -1,6 +1,8 @@
 #include "jetstream/node/core/waiter.h"
 
+#include "base/memory_admit.h"
 #include "base/must.h"
+#include "jetstream/node/core/node_state.h"
 
 #define WAITERS_MAX 4096
 
@@ -90,6 +92,17 @@ struct js_task_result js_waiter_result(const struct js_waiter *w)
 
 void js_waiter_return(struct js_waiter *w)
 {
+    enum { LARGE = 64 << 10 };
+    /* A stream builds its results faster than the API loop sends them. */
+    const size_t size = w->state.cap + w->object.cap;
+    if (size >= LARGE && (w->task->kind == JS_STREAM_INFO || w->task->kind == JS_MSG_GET) &&
+        !memory_admits(w->node->options.env->memory, MEMORY_FOR_REPLY, (int64_t)size, 0)) {
+        free(w->state.ptr);
+        free(w->object.ptr);
+        w->state = w->object = js_out();
+        w->failed = true;
+        js_fail(&w->failure, JS_ERR_INSUFFICIENT_RESOURCES);
+    }
     js_event_post(w->node, &w->result, JS_EVENT_RESULT);
 }
 

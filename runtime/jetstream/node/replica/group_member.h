@@ -135,7 +135,8 @@ void group_member_step_down(void *);
  * A check is allocated by its first use. The callers bound the number of
  * waiters. */
 
-/* Calls the waiter exactly once, perhaps before it returns. The member must have joined its group. */
+/* Calls the waiter exactly once, perhaps before it returns. The member must have joined its group. One
+ * without a stream stands for the meta group. */
 void leader_check_wait(struct group_member *, struct leader_waiter *);
 /* Calls all waiters and frees the member's check, if it has one. */
 void leader_check_close(struct group_member *);

@@ -13,7 +13,7 @@ struct waiter_queue {
 struct leader_check {
     struct internal_sub box; /* Must be the first member. */
     struct js_shard *shard;
-    const struct group_member *member; /* NULL: the check is closed */
+    struct group_member *member; /* NULL: the check is closed */
     struct term_probe probe;
     struct read_index point;   /* The state of the ReadIndex round. Its times are monotonic. */
     struct waiter_queue asked; /* The waiters that arrived before the probe in flight was sent. */
@@ -56,7 +56,10 @@ static bool decide(struct leader_check *c)
     const struct js_cluster *cluster = c->shard->node->cluster;
     /* A leader needs no other callback. */
     const struct read_link link = {.ctx = c, .request_terms = send_probe};
-    const struct raft_status s = js_group_state(c->member->group);
+    if (c->member->stream == NULL) /* A member that joins another cluster replaces its meta group. */
+        c->member->group = js_cluster_meta(cluster);
+    const struct raft_status s =
+        c->member->group != NULL ? js_group_state(c->member->group) : (struct raft_status){};
     const struct read_view scene = {.leader = js_cluster_self(cluster),
                                     .term = s.term,
                                     .quorum = s.quorum,
@@ -105,7 +108,7 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
 
 void leader_check_wait(struct group_member *m, struct leader_waiter *w)
 {
-    struct js_shard *s = m->stream->shard;
+    struct js_shard *s = m->stream != NULL ? m->stream->shard : m->node->api_shard;
     struct leader_check *c = m->check;
     JS_ASSERT_OWNER(s);
     if (c == NULL) {

@@ -1,0 +1,39 @@
+/* memory_admit.h: the one check that comes before work which adds to the size of the process.
+ *
+ * It goes by the measured size (memory_budget.h). The caller's estimate only triggers the next measurement in
+ * time, so it may be rough. Work that frees memory, such as an ack, a delete or a purge, does not ask.
+ *
+ * Any thread. A NULL budget admits everything. */
+#ifndef BASE_MEMORY_ADMIT_H
+#define BASE_MEMORY_ADMIT_H
+
+#include "base/memory_budget.h"
+
+/* Each value is the percentage of the ceiling from which that kind of work is refused. */
+enum memory_use {
+    /* Further replies beside those that are being built. All that the process holds counts. */
+    MEMORY_FOR_WORK = 85,
+    /* Streams, consumers, waiting pulls and sessions. They get more than the messages of memory streams, so
+     * that a new consumer can drain a full stream. Backlogs do not count, because they can be shed. */
+    MEMORY_FOR_OBJECT = 88,
+    /* A large reply that has been built, and would now wait for its thread. All counts. */
+    MEMORY_FOR_REPLY = 90,
+    /* Connections and subscriptions. Backlogs do not count. */
+    MEMORY_FOR_CLIENT = 93,
+    /* More for a backlog. All counts. It only acts if the watch (net/memory_watch.h) comes too late. */
+    MEMORY_FOR_BACKLOG = 95,
+};
+
+/* Returns whether the process may take about `bytes` more. `promised` is what admitted work of the caller may
+ * still take later. */
+bool memory_admits(struct memory_budget *, enum memory_use, int64_t bytes, int64_t promised);
+
+/* Returns whether the server may take a connection beside `open` others. A few cannot be the cause of a
+ * shortage, and an operator needs one. */
+static inline bool memory_admits_connection(struct memory_budget *b, int64_t open)
+{
+    enum { CONNECTION_BYTES = 16 << 10, FEW_CONNECTIONS = 32 };
+    return memory_admits(b, MEMORY_FOR_CLIENT, CONNECTION_BYTES, 0) || open < FEW_CONNECTIONS;
+}
+
+#endif
