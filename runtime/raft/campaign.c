@@ -9,7 +9,8 @@ static bool may_campaign(struct raft *r)
     }
     /* Who has not processed what is committed could lead with a state that is behind. */
     if (r->observer || r->learner || r->paused || r->processed < r->commit) {
-        raft_election_in(r, RAFT_ELECTION_MIN / 4);
+        /* A chosen successor tries again before the other followers campaign. */
+        raft_election_in(r, r->transfer_pending ? RAFT_CAMPAIGN_MIN : RAFT_ELECTION_MIN / 4);
         return false;
     }
     if (raft_boot_barred(r)) {

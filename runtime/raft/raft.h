@@ -187,6 +187,9 @@ struct raft_append_response {
     bool success;
     bool receipt; /* without `success`: the entry is written, but not durable yet (receipts.c) */
     bool firm;    /* of a receipt: it may commit, because the entry survives a kill and its fsync is near */
+    /* A Go follower that has paused its applies requests a snapshot beyond `index`, to compact its log. The
+     * request says nothing about that log. midge only receives it. */
+    bool wants_snapshot;
 };
 
 enum raft_msg_type {

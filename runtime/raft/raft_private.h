@@ -130,7 +130,8 @@ struct raft {
     uint64_t refused;          /* the last term in which a candidate's log was worse than ours; 0: none */
     uint32_t double_votes;     /* only ever moved by a deliberate bug */
     bool started, online, write_error, no_resources;
-    bool retired; /* it is an observer only because it has committed its own removal */
+    bool retired;       /* it is an observer only because it has committed its own removal */
+    int64_t in_sync_at; /* see in_sync.h */
     bool observer, learner, initializing, preferred, paused, overrun, transfer_pending;
     bool campaign_on_resume;
     bool yields; /* see RAFT_EV_YIELD */
@@ -308,6 +309,7 @@ bool raft_catchup_reached(const struct raft *r);
 /* ---- stream.c */
 void raft_stream_begin(struct raft *r, struct raft_peer *p, struct raft_pos has, struct raft_addr to);
 void raft_stream_progress(struct raft *r, struct raft_addr to, uint64_t index, raft_id peer);
+void raft_send_snapshot(struct raft *, struct raft_addr to);
 void raft_stream_cancel(struct raft *r, struct raft_peer *p);
 void raft_stream_check(struct raft *r);
 bool raft_streaming(const struct raft *r);

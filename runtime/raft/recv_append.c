@@ -331,6 +331,8 @@ void raft_recv_append(struct raft *r, const struct raft_append *ae, struct raft_
     uint64_t matched;
     if (!take(r, ae, live, &matched))
         return;
+    if (live)
+        r->in_sync_at = r->now;
     if (live || raft_catchup_reached(r))
         raft_doubt_matched(r);
     uint64_t committed = r->commit;

@@ -19,6 +19,12 @@ void raft_recv_append_response(struct raft *r, const struct raft_append_response
 {
     if (r->role != RAFT_LEADER || a->peer == 0 || a->peer == r->cfg.id)
         return;
+    if (a->wants_snapshot) {
+        if (a->term == r->term && a->index < r->snapshot.index && reply.place == RAFT_TO_REPLY &&
+            raft_peer_of(r, a->peer) != NULL)
+            raft_send_snapshot(r, reply);
+        return;
+    }
     if (to.place == RAFT_TO_PROGRESS) {
         raft_stream_progress(r, to, a->index, a->peer);
         return;

@@ -62,7 +62,7 @@ static uint64_t common(const struct raft *r, struct raft_pos has)
     return i;
 }
 
-static void send_snapshot(struct raft *r, struct raft_addr to)
+void raft_send_snapshot(struct raft *r, struct raft_addr to)
 {
     struct raft_effect *f = raft_emit(r, RAFT_DO_SEND_SNAPSHOT);
     f->to = to;
@@ -86,7 +86,7 @@ void raft_stream_begin(struct raft *r, struct raft_peer *p, struct raft_pos has,
     }
     uint64_t from = has.index;
     if (from < r->log.base_index) {
-        send_snapshot(r, to);
+        raft_send_snapshot(r, to);
         from = r->log.base_index;
     } else {
         from = common(r, has);

@@ -1,7 +1,9 @@
-/* A leader hands over; the chosen one campaigns at once. */
+/* A leader hands over; the chosen one campaigns at once, and the others if it has not done so soon. */
+#include "raft/in_sync.h"
 #include "raft/raft_private.h"
 
 #define TRANSFER_DELAY (10 * RAFT_MS)
+#define FALLBACK_DELAY (RAFT_ELECTION_MIN / 4 + RAFT_CAMPAIGN_MIN)
 
 static bool online(const struct raft_peers *known, raft_id id)
 {
@@ -49,6 +51,7 @@ enum raft_rc raft_step_down(struct raft *r, raft_id preferred, const struct raft
         struct raft_entry *own = &r->own[r->own_count++];
         *own = (struct raft_entry){RAFT_LEADER_TRANSFER, raft_arena(r, &to, sizeof to)};
         raft_append_own(r, own, 1);
+        r->in_sync_at = r->now;
     }
     raft_become_follower(r, 0);
     return RAFT_OK;
@@ -59,6 +62,11 @@ enum raft_rc raft_hand_over(struct raft *r, const struct raft_peers *to)
     if (r->role != RAFT_LEADER)
         return RAFT_NOT_LEADER;
     return choose(r, 0, to) == 0 ? RAFT_OK : raft_step_down(r, 0, to);
+}
+
+int64_t raft_in_sync_at(const struct raft *r)
+{
+    return r->in_sync_at;
 }
 
 void raft_transfer_and_leave(struct raft *r)
@@ -74,8 +82,14 @@ void raft_transfer_and_leave(struct raft *r)
 
 void raft_take_transfer(struct raft *r, raft_id to)
 {
-    if (to != r->cfg.id || r->observer || r->learner || r->role == RAFT_LEADER)
+    if (r->observer || r->learner || r->role == RAFT_LEADER)
         return;
+    if (to != r->cfg.id) { /* The successor may hang. Its vote request resets this timer otherwise. */
+        if (!r->paused && !r->yields && !r->transfer_pending)
+            raft_election_in(r,
+                             FALLBACK_DELAY + (int64_t)raft_random(r, RAFT_CAMPAIGN_MAX - RAFT_CAMPAIGN_MIN));
+        return;
+    }
     if (r->paused) {
         r->campaign_on_resume = true;
         return;

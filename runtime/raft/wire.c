@@ -125,6 +125,11 @@ static bool decode_response(slice body, struct raft_msg *out)
                                         .abstains = !granted && (flags & VOTE_ABSTAINS) != 0};
         return true;
     }
+    /* A request for a snapshot is an append response without its last byte. */
+    uint8_t padded[CODEC_RAFT_APPEND_RESPONSE_LEN] = {0};
+    const bool wants_snapshot = body.len == sizeof padded - 1;
+    if (wants_snapshot)
+        body = slice_make(memcpy(padded, body.ptr, body.len), sizeof padded);
     if (!codec_raft_decode(CODEC_RAFT_APPEND_RESPONSE, body, &e))
         return false;
     out->type = RAFT_MSG_APPEND_RESPONSE;
@@ -134,7 +139,8 @@ static bool decode_response(slice body, struct raft_msg *out)
                                                          .success = e.append_response.success == 1,
                                                          .receipt = e.append_response.success == RECEIPT ||
                                                                     e.append_response.success == FIRM_RECEIPT,
-                                                         .firm = e.append_response.success == FIRM_RECEIPT};
+                                                         .firm = e.append_response.success == FIRM_RECEIPT,
+                                                         .wants_snapshot = wants_snapshot};
     return true;
 }
 

@@ -4,7 +4,7 @@
 
 #include <errno.h>
 
-static const char *const update_set[] = {"meta.inf", "meta.sum"};
+static const char *const update_set[] = {"meta.key", "meta.inf", "meta.sum"}; /* Only Go stages a key. */
 static const char *const convert_set[] = {"meta.inf", "meta.sum", "o.dat", "meta.key"};
 #define UPDATE_SUFFIX  ".new"
 #define CONVERT_SUFFIX ".conv"
@@ -35,6 +35,29 @@ static enum meta_fault check_sum_file(struct disk *d, const char *dir, const str
     }
     buf_free(&sum);
     return fault;
+}
+
+/* Returns STORE_OK if meta.sum is that of the file, STORE_NOT_FOUND if it is not, or why that is unknown. */
+static enum store_rc match_sum(struct disk *d, const char *dir, const struct hash_key *key, const char *name)
+{
+    struct byte_buf inf = {0};
+    struct meta_file m = {.fault_rc = STORE_NOT_FOUND};
+    enum store_rc rc = read_named(d, dir, name, &inf);
+    if (rc == STORE_OK && check_sum_file(d, dir, key, true, buf_view(&inf), &m) != META_GOOD)
+        rc = m.fault_rc;
+    buf_free(&inf);
+    return rc;
+}
+
+/* Completes an update of the Go server. That writes meta.inf.new and perhaps meta.key.new, commits them by
+ * writing meta.sum, and then renames them. */
+static enum store_rc finish_staged(struct disk *d, const char *dir, const struct hash_key *key)
+{
+    enum store_rc rc = match_sum(d, dir, key, "meta.inf" UPDATE_SUFFIX);
+    if (rc != STORE_OK)
+        return rc == STORE_NOT_FOUND ? STORE_OK : rc;
+    rc = match_sum(d, dir, key, "meta.inf"); /* If both match, the staged file may not be durable. */
+    return rc == STORE_NOT_FOUND ? files_finish_set(d, dir, UPDATE_SUFFIX, update_set, 2) : rc;
 }
 
 /* With a meta.key: its key into m->key. */
@@ -88,7 +111,9 @@ enum meta_fault meta_read(struct disk *d, const char *dir, const struct hash_key
     path_lock(&lock, dir);
     m->fault_rc = files_finish_set(d, dir, CONVERT_SUFFIX, convert_set, 4);
     if (m->fault_rc == STORE_OK)
-        m->fault_rc = files_finish_set(d, dir, UPDATE_SUFFIX, update_set, 2);
+        m->fault_rc = finish_staged(d, dir, sum_key);
+    if (m->fault_rc == STORE_OK)
+        m->fault_rc = files_finish_set(d, dir, UPDATE_SUFFIX, update_set, 3);
     if (m->fault_rc == STORE_OK)
         m->fault_rc = read_named(d, dir, "meta.inf", &inf);
     if (m->fault_rc != STORE_OK)

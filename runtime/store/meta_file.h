@@ -44,8 +44,8 @@ struct meta_file {
     size_t key_len;
 };
 
-/* `sum_key` hashes meta.sum; with check_sum false (consumers) it must exist but may say anything. `context`
- * is that of meta.key. Finishes a replacement that a crash cut short. */
+/* `sum_key` hashes meta.sum; with check_sum false it must exist but may say anything. `context` is that of
+ * meta.key. Finishes a replacement that a crash cut short, also one of the Go server. */
 enum meta_fault meta_read(struct disk *, const char *dir, const struct hash_key *sum_key, bool check_sum,
                           const struct store_keys *, slice context, struct meta_file *);
 /* Returns true, and empties `json`, if the document is damaged but its key is right. A caller that knows the

@@ -154,8 +154,8 @@ enum store_rc schedule_table_stored(struct schedule_table *t, const struct sched
             return STORE_NO_MEMORY;
         own->seq = m->seq;
         wait_for(t, own, m->next);
-    } else if (own != NULL && m->scheduler.len == 0) {
-        erase(t, own); /* a plain message on the subject takes the schedule's place */
+    } else if (own != NULL && !slice_eq(m->scheduler, m->subject)) {
+        erase(t, own); /* Any other message on the subject takes the schedule's place, also a fired one. */
     }
     struct entry *made_by = m->scheduler.len > 0 ? find(t, m->scheduler) : NULL;
     if (made_by != NULL && m->purge)

@@ -154,6 +154,14 @@ static void add_login_secret(void *host, slice volume, bool is_own)
     login_record_add_secret(host, volume, is_own);
 }
 
+static struct js_features features_of(const struct options *o)
+{
+    return (struct js_features){.ack_v2 = options_feature(o, OPT_FEATURE_ACK_FC_V2),
+                                .api_reply_v2 = options_feature(o, OPT_FEATURE_API_REPLY_V2),
+                                .snapshots_sources = options_feature(o, OPT_FEATURE_SNAPSHOT_SOURCES),
+                                .no_ranges = !options_feature(o, OPT_FEATURE_RAFT_DELETE_RANGE)};
+}
+
 static enum js_stale_reads stale_reads_of(const struct opt_jetstream *js)
 {
     return !js->has_stale_reads ? JS_STALE_INFOS : js->stale_reads ? JS_STALE_ALL : JS_STALE_NONE;
@@ -214,8 +222,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         .lenient = !js->strict,
         .max_requests = size_clamp(js->request_queue),
         .max_infos = size_clamp(js->info_queue),
-        .ack_v2 = options_feature(o, OPT_FEATURE_ACK_FC_V2),
-        .api_reply_v2 = options_feature(o, OPT_FEATURE_API_REPLY_V2),
+        .features = features_of(o),
         .clustering = {.on = shared,
                        .name = o->cluster.name.len > 0         ? o->cluster.name
                                : shared                        ? client_settings(h)->info.server_name
@@ -231,8 +238,6 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
                        .meta_entries = js->meta_compact,
                        .meta_bytes = js->meta_compact_size,
                        .max_catchup = js->max_catchup,
-                       .snapshots_sources = options_feature(o, OPT_FEATURE_SNAPSHOT_SOURCES),
-                       .no_ranges = !options_feature(o, OPT_FEATURE_RAFT_DELETE_RANGE),
                        .connected = connected,
                        .identified = identified,
                        .ctx = ctx,
@@ -274,6 +279,7 @@ void jetstream_reload(struct js_node *n, const struct options *o, struct log *lo
         .stale_reads = stale_reads_of(js),
         .acks_written = js->acks_written,
         .balances_leaders = js->balance_leaders,
+        .features = features_of(o),
     };
     if (js->enabled && js->store_dir.len > 0 && !slice_eq_str(js->store_dir, now->dir))
         log_wrn(log, "JetStream stays in \"%s\" until the server is restarted", now->dir);

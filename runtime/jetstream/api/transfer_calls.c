@@ -1,6 +1,7 @@
 /* The start and the end of backups and restores (docs/spec/jetstream-api.md 12). */
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/api_private.h"
+#include "jetstream/config/reserved.h"
 #include "jetstream/config/fields.h"
 #include <ctype.h>
 #include <midge/headers.h>
@@ -73,7 +74,8 @@ void start_stream_snapshot(struct js_call *call)
         call_fail(call, JS_ERR_BAD_REQUEST);
         return;
     }
-    if ((lease.len == 0 || b->deliver_subject.len > 0) && !codec_subject_is_destination(b->deliver_subject)) {
+    if ((lease.len == 0 || b->deliver_subject.len > 0) &&
+        (!codec_subject_is_destination(b->deliver_subject) || js_subject_is_reserved(b->deliver_subject))) {
         call_fail(call, JS_ERR_SNAPSHOT_DELIVER_SUBJECT_INVALID);
         return;
     }

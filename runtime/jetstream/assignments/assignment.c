@@ -117,7 +117,7 @@ static const struct codec_json_table consumer_table =
 /* ---- reading ---- */
 
 /* Checks whether this server can run the configuration. Sets `*why` to an allocated reason if it has unknown
- * fields or requires a higher API level, otherwise to NULL. */
+ * fields or values, or requires a higher API level, otherwise to NULL. */
 static void check_supported(const struct js_failure *strict, const struct codec_json_map *metadata,
                             char **why)
 {
@@ -143,13 +143,20 @@ static void hide_secrets(struct client_info *c)
     c->jwt = c->issuer_key = SLICE_EMPTY;
 }
 
+/* Reads what this release knows of a configuration into a zeroed document. `strict` says what it does not. */
+static bool read_config(const struct codec_json_table *table, void *config, slice json,
+                        struct js_failure *strict, struct js_failure *why)
+{
+    return js_document_read_stored(table, config, json, true, strict) ||
+           (strict->error == JS_ERR_INSUFFICIENT_RESOURCES
+                ? js_fail(why, strict->error)
+                : js_document_read_stored(table, config, json, false, why));
+}
+
 static bool read_stream_config(struct stream_assignment *a, struct js_failure *why)
 {
     struct js_failure strict = {0};
-    if (!stream_config_read(a->stream, true, &a->config, &strict) &&
-        (strict.error == JS_ERR_INSUFFICIENT_RESOURCES
-             ? !js_fail(why, strict.error)
-             : !stream_config_read(a->stream, false, &a->config, why)))
+    if (!read_config(&stream_config_table, &a->config, a->stream, &strict, why))
         return false;
     if (a->config.name.len == 0 && !js_fail_text(why, JS_ERR_INVALID_JSON, "%s", "stream without a name"))
         return false;
@@ -172,10 +179,7 @@ struct stream_assignment *stream_assignment_read(slice json, struct js_failure *
 static bool read_consumer_config(struct consumer_assignment *a, struct js_failure *why)
 {
     struct js_failure strict = {0};
-    if (!consumer_config_read(a->consumer, true, &a->config, &strict) &&
-        (strict.error == JS_ERR_INSUFFICIENT_RESOURCES
-             ? !js_fail(why, strict.error)
-             : !consumer_config_read(a->consumer, false, &a->config, why)))
+    if (!read_config(&consumer_config_table, &a->config, a->consumer, &strict, why))
         return false;
     if ((a->name.len == 0 || a->name.len > JS_NAME_MAX || a->consumer.len == 0) &&
         !js_fail_text(why, JS_ERR_INVALID_JSON, "%s",

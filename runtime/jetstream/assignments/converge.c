@@ -251,7 +251,7 @@ static bool plan_member_addition(struct plan *w)
     if (first.len == 0)
         return false;
     if (learns)
-        return set_step(w, CONVERGE_WAIT, "catchup", "waiting for peer to catch up before adding it");
+        return set_step(w, CONVERGE_WAIT, "catchup", "waiting for catchup to add peer");
     if (has_quorum_with_one_more(w))
         return set_peer_step(w, CONVERGE_ADD, first, "adding peer");
     return set_step(w, CONVERGE_WAIT, "quorum", "waiting for quorum to add peer");

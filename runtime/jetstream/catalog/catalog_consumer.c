@@ -97,9 +97,6 @@ static enum catalog_verdict update_existing_consumer(struct catalog_consumer *c,
     slice to = c->config.deliver_subject;
     bool bound = to.len > 0 && !slice_eq(to, config->deliver_subject) && o->has_interest(o->ctx, a->name, to);
     if (action == ACTION_CREATE) {
-        /* A standalone Go server compares before it fills in the default inactive_threshold. */
-        if (o->clustered)
-            consumer_config_default_threshold(config);
         if (consumer_config_equal(&c->config, config))
             return CATALOG_SAME;
         js_fail(f, JS_ERR_CONSUMER_ALREADY_EXISTS);
@@ -109,7 +106,6 @@ static enum catalog_verdict update_existing_consumer(struct catalog_consumer *c,
         return CATALOG_REFUSED;
     if (!consumer_config_check_update(&c->config, config, bound, f))
         return CATALOG_REFUSED;
-    consumer_config_default_threshold(config);
     swap_config(c, config);
     return CATALOG_CHANGED;
 }
@@ -129,7 +125,6 @@ static struct catalog_consumer *create(struct catalog_stream *s, slice name, str
     if (!check_name(name, config->durable_name.len > 0, f) ||
         !catalog_check_twins(s->account->meta, &s->consumers, name, JS_ERR_CONSUMER_CREATE, f))
         return NULL;
-    consumer_config_default_threshold(config);
     struct catalog_consumer *c = catalog_consumer_load(s, name, config, now, NULL);
     if (c == NULL)
         js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);

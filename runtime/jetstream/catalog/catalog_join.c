@@ -16,16 +16,19 @@ bool catalog_consumer_is_counted(const struct catalog_consumer *c)
     return catalog_consumer_is_public(c) || has_counted_key(&c->config);
 }
 
-/* Counts the consumers that do not feed mirrors or sources. With `claimed`, it also counts those marked with
- * JS_COUNTED_KEY, which a client created with `direct` or `sourcing`. */
+/* Returns true for a consumer that feeds no mirror or source. With `claimed`, it also returns true for one
+ * marked with JS_COUNTED_KEY, which a client created with `direct` or `sourcing`. */
+static bool is_counted_as(const struct catalog_consumer *c, bool claimed)
+{
+    return !catalog_consumer_is_unreadable(c) &&
+           (claimed ? catalog_consumer_is_counted(c) : catalog_consumer_is_public(c));
+}
+
 static uint64_t count_public(const struct catalog_stream *s, bool claimed)
 {
     uint64_t count = 0;
-    for (size_t i = 0; i < s->consumers.count; i++) {
-        const struct catalog_consumer *c = s->consumers.items[i].value;
-        count += !catalog_consumer_is_unreadable(c) &&
-                 (claimed ? catalog_consumer_is_counted(c) : catalog_consumer_is_public(c));
-    }
+    for (size_t i = 0; i < s->consumers.count; i++)
+        count += is_counted_as(s->consumers.items[i].value, claimed);
     return count;
 }
 
@@ -66,8 +69,13 @@ bool catalog_check_filters(const struct catalog_stream *s, slice name, const str
     const struct codec_json_strings filters = filters_of(c);
     struct overlap_index own;
     size_t work = 0;
-    if (s->config.retention != RETENTION_WORKQUEUE || filters.count == 0 || c->direct || c->sourcing)
+    if (s->config.retention != RETENTION_WORKQUEUE || c->direct || c->sourcing)
         return true;
+    if (filters.count == 0) {
+        const struct catalog_consumer *self = catalog_consumer(s, name);
+        const uint64_t others = count_public(s, false) - (self != NULL && is_counted_as(self, false));
+        return others == 0 || js_fail(f, JS_ERR_CONSUMER_WQ_MULTIPLE_UNFILTERED);
+    }
     bool ok =
         overlap_index_init(&own, filters.items, filters.count) || js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     for (size_t i = 0; ok && i < s->consumers.count; i++) {
@@ -150,9 +158,6 @@ bool catalog_check_join(const struct catalog_stream *s, slice name, const struct
 {
     if (c->direct || c->sourcing)
         return !has_counted_key(c) || check_max_consumers(s, limit_for_new_consumers(s), false, f);
-    if (!check_count_and_policies(s, c, limit_for_new_consumers(s), f))
-        return false;
-    if (s->config.retention == RETENTION_WORKQUEUE && filters_of(c).count == 0 && count_public(s, false) > 0)
-        return js_fail(f, JS_ERR_CONSUMER_WQ_MULTIPLE_UNFILTERED);
-    return catalog_check_filters(s, name, c, f);
+    return check_count_and_policies(s, c, limit_for_new_consumers(s), f) &&
+           catalog_check_filters(s, name, c, f);
 }

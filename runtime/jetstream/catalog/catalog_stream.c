@@ -37,24 +37,14 @@ struct stream_rules catalog_stream_rules(const struct catalog_account *a, const 
 
 /* ------------------------------------------------------------------------------------------ rules */
 
-/* Validates the filter of a mirror or source. This check runs late, and reports its error as a failure to
+/* Validates the filter of a mirror. The Go server runs this check late, and reports its error as a failure to
  * create the stream. */
-static bool check_filter(const struct stream_source *s, const char *whose, struct js_failure *f)
+static bool check_mirror_filter(const struct stream_config *c, struct js_failure *f)
 {
-    return s->filter_subject.len == 0 || codec_subject_is_valid(s->filter_subject) ||
-           js_fail_text(f, JS_ERR_STREAM_CREATE, "subject filter '%.*s' for the %s invalid subject",
-                        (int)s->filter_subject.len, (const char *)s->filter_subject.ptr, whose);
-}
-
-static bool check_filters(const struct stream_config *c, struct js_failure *f)
-{
-    if (c->has_mirror && !check_filter(&c->mirror, "mirror", f))
-        return false;
-    for (size_t i = 0; i < c->sources.count; i++) {
-        if (!check_filter(stream_config_source(c, i), "source:", f))
-            return false;
-    }
-    return true;
+    const slice filter = c->mirror.filter_subject;
+    return !c->has_mirror || filter.len == 0 || codec_subject_is_valid(filter) ||
+           js_fail_text(f, JS_ERR_STREAM_CREATE, "subject filter '%.*s' for the mirror invalid subject",
+                        (int)filter.len, (const char *)filter.ptr);
 }
 
 /* No message may belong to two streams of an account. */
@@ -92,6 +82,20 @@ static bool check_dir_name(const struct catalog_account *a, const struct stream_
         return false;
     return memchr(c->name.ptr, 0, c->name.len) == NULL ||
            js_fail_text(f, JS_ERR_STREAM_CREATE, "%s", "error creating store for stream");
+}
+
+/* A creation, a restore and an update all run these two functions: the first on the configuration alone, and
+ * the second after the checks that only one of them has. A rule for all three belongs in one of them. */
+static bool check_alone(const struct catalog_account *a, struct stream_config *c,
+                        const struct stream_rules *rules, struct js_failure *f)
+{
+    return stream_config_check(c, rules, f) && check_server(a, c, f);
+}
+
+static bool check_among_others(const struct catalog_account *a, const struct stream_config *c,
+                               struct js_failure *f)
+{
+    return check_mirror_filter(c, f) && check_overlap(a, c, f);
 }
 
 /* Refuses the settings that a new stream cannot have. It runs before the full validation. */
@@ -175,17 +179,22 @@ enum catalog_verdict catalog_stream_create(struct catalog_account *a, struct str
 {
     const struct stream_rules rules = catalog_stream_rules(a, c, pedantic);
     if (!check_creatable(c, f) || !check_source_count(c, 0, f) || !catalog_check_new(a, c, f) ||
-        !stream_config_check(c, &rules, f) || !check_server(a, c, f))
+        !check_alone(a, c, &rules, f))
         return CATALOG_REFUSED;
     *stream = catalog_stream(a, c->name);
+    /* The configuration of an offline stream may be known only in part, so nothing equals it. */
+    if (*stream != NULL && (*stream)->offline != NULL) {
+        js_fail_text(f, JS_ERR_STREAM_OFFLINE_REASON, "%s", (*stream)->offline);
+        return CATALOG_REFUSED;
+    }
     if (*stream != NULL) {
         if (stream_config_equal(&(*stream)->config, c))
             return CATALOG_SAME;
         js_fail(f, JS_ERR_STREAM_NAME_EXIST);
         return CATALOG_REFUSED;
     }
-    if (!catalog_check_stream_size(NULL, c, f) || !catalog_check_new(a, c, f) || !check_filters(c, f) ||
-        !check_overlap(a, c, f) || !check_dir_name(a, c, f))
+    if (!catalog_check_stream_size(NULL, c, f) || !catalog_check_new(a, c, f) ||
+        !check_among_others(a, c, f) || !check_dir_name(a, c, f))
         return CATALOG_REFUSED;
     *stream = catalog_stream_load(a, c, now, NULL);
     if (*stream != NULL)
@@ -204,13 +213,13 @@ struct catalog_stream *catalog_stream_restore(struct catalog_account *a, struct 
                      "a backup cannot be restored with the metadata " TIER_RECOVER_KEY);
         return NULL;
     }
-    if (!stream_config_check(c, &rules, f) || !check_server(a, c, f) || !catalog_check_new(a, c, f))
+    if (!check_alone(a, c, &rules, f) || !catalog_check_new(a, c, f))
         return NULL;
     if (catalog_stream(a, c->name) != NULL) {
         js_fail(f, JS_ERR_STREAM_NAME_EXIST_RESTORE_FAILED);
         return NULL;
     }
-    if (!check_filters(c, f) || !check_overlap(a, c, f) || !check_dir_name(a, c, f))
+    if (!check_among_others(a, c, f) || !check_dir_name(a, c, f))
         return NULL;
     struct catalog_stream *s = catalog_stream_load(a, c, now, NULL);
     if (s == NULL)
@@ -267,10 +276,10 @@ bool catalog_stream_update(struct catalog_stream *s, struct stream_config *next,
 {
     struct catalog_account *a = s->account;
     const struct stream_rules rules = catalog_stream_rules(a, next, pedantic);
-    if (!check_source_count(next, s->config.sources.count, f) || !stream_config_check(next, &rules, f) ||
-        !check_server(a, next, f) || !stream_config_check_update(&s->config, next, f) ||
-        !catalog_check_stream_size(&s->config, next, f) || !catalog_check_growth(a, &s->config, next, f) ||
-        !check_consumer_limits(s, next, f) || !check_overlap(a, next, f))
+    if (!check_source_count(next, s->config.sources.count, f) || !check_alone(a, next, &rules, f) ||
+        !stream_config_check_update(&s->config, next, f) || !catalog_check_stream_size(&s->config, next, f) ||
+        !catalog_check_growth(a, &s->config, next, f) || !check_consumer_limits(s, next, f) ||
+        !check_among_others(a, next, f))
         return false;
     /* Reserve room for the old subjects too, so that a revert cannot fail. */
     if (!reserve_subjects(a, next->subjects.count + s->config.subjects.count))

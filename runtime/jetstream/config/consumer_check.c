@@ -3,15 +3,15 @@
 #include "jetstream/config/check_private.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/metadata.h"
+#include "jetstream/config/reserved.h"
 #include <errno.h>
 #include <midge/duration.h>
 #include <midge/quote.h>
 #include <midge/subject.h>
 #include <stdlib.h>
 
-#define ACK_WAIT       (30 * SECOND)
-#define PIN_TIMEOUT    (120 * SECOND)
-#define FLOW_HEARTBEAT SECOND /* The heartbeat interval of consumers that acknowledge by flow control. */
+#define ACK_WAIT    (30 * SECOND)
+#define PIN_TIMEOUT (120 * SECOND)
 enum { MAX_WAITING = 512, MAX_ACK_PENDING = 1000, GROUP_NAME_MAX = 16 };
 
 struct consumer_check {
@@ -135,8 +135,11 @@ static bool fill_defaults(struct consumer_check *k)
         c->priority_timeout = PIN_TIMEOUT;
     if (c->ack_policy == CONSUMER_ACK_FLOW_CONTROL && !k->rules->pedantic) {
         c->flow_control = true;
-        c->idle_heartbeat = FLOW_HEARTBEAT;
+        c->idle_heartbeat = c->idle_heartbeat != 0 ? c->idle_heartbeat : FLOW_HEARTBEAT_MIN;
     }
+    if (c->durable_name.len == 0 && c->inactive_threshold == 0)
+        c->inactive_threshold = EPHEMERAL_THRESHOLD;
+    c->pause_until.zone = 0;
     return true;
 }
 
@@ -176,8 +179,8 @@ static bool check_flow_acks(struct consumer_check *k)
         return deny(k, JS_ERR_CONSUMER_ACK_FC_REQUIRES_PUSH);
     if (!c->flow_control)
         return deny(k, JS_ERR_CONSUMER_ACK_FC_REQUIRES_FC);
-    if (c->idle_heartbeat != FLOW_HEARTBEAT)
-        return deny_config(k, "flow control ack policy heartbeat needs to be 1s");
+    if (c->idle_heartbeat < FLOW_HEARTBEAT_MIN || c->idle_heartbeat > FLOW_HEARTBEAT_MAX)
+        return deny_config(k, "flow control ack policy heartbeat needs to be between 1s and 1m0s");
     if (c->max_ack_pending <= 0)
         return deny(k, JS_ERR_CONSUMER_ACK_FC_REQUIRES_MAX_ACK_PENDING);
     if (c->ack_wait != 0 || c->backoff.count > 0)
@@ -216,7 +219,7 @@ static bool check_push(struct consumer_check *k)
     const struct codec_json_strings *subjects = &k->rules->stream->subjects;
     if (codec_subject_has_wildcard(c->deliver_subject))
         return deny(k, JS_ERR_CONSUMER_DELIVER_TO_WILDCARDS);
-    if (!codec_subject_is_valid(c->deliver_subject))
+    if (!codec_subject_is_valid(c->deliver_subject) || js_subject_is_reserved(c->deliver_subject))
         return deny(k, JS_ERR_CONSUMER_INVALID_DELIVER_SUBJECT);
     for (size_t i = 0; i < subjects->count; i++) {
         if (codec_subject_collide(subjects->items[i], c->deliver_subject))

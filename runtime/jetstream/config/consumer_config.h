@@ -80,12 +80,15 @@ struct consumer_rules {
  * memory. Otherwise it returns false with a failure and leaves the configuration unchanged. */
 bool consumer_config_check(struct consumer_config *, const struct consumer_rules *, struct js_failure *);
 
+/* The default inactive_threshold of a consumer that is not durable, in ns. */
+#define EPHEMERAL_THRESHOLD INT64_C(5000000000)
+/* The bounds of idle_heartbeat with ack policy flow_control, in ns. The lower one is the default. */
+#define FLOW_HEARTBEAT_MIN INT64_C(1000000000)
+#define FLOW_HEARTBEAT_MAX (60 * FLOW_HEARTBEAT_MIN)
+
 /* Copies the pause from the old configuration, because an update must not change it. Call it before
  * consumer_config_check. */
 void consumer_config_keep_pause(struct consumer_config *next, const struct consumer_config *old);
-/* Gives an ephemeral consumer the default inactive_threshold. Call it after validation and after any
- * comparison with the old configuration. */
-void consumer_config_default_threshold(struct consumer_config *);
 
 /* Returns true if an update from `old` to `next` is allowed, or false with a failure. Both must be
  * validated. `bound` says that the old deliver subject has a subscriber. */

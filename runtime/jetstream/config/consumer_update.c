@@ -6,8 +6,6 @@
 
 #include <stdlib.h>
 
-#define EPHEMERAL_THRESHOLD INT64_C(5000000000)
-
 static bool same_start_time(const struct consumer_config *a, const struct consumer_config *b)
 {
     return a->has_opt_start_time == b->has_opt_start_time &&
@@ -55,22 +53,16 @@ bool consumer_config_check_update(const struct consumer_config *old, const struc
     return why == NULL || js_fail_text(f, JS_ERR_CONSUMER_CREATE, "%s", why);
 }
 
-void consumer_config_default_threshold(struct consumer_config *c)
-{
-    if (c->durable_name.len == 0 && c->inactive_threshold == 0)
-        c->inactive_threshold = EPHEMERAL_THRESHOLD;
-}
-
 void consumer_config_keep_pause(struct consumer_config *next, const struct consumer_config *old)
 {
     next->has_pause_until = old->has_pause_until;
     next->pause_until = old->pause_until;
-    next->pause_until.zone = 0;
 }
 
 bool consumer_config_equal(const struct consumer_config *a, const struct consumer_config *b)
 {
     struct consumer_config x = *a, y = *b;
+    x.pause_until.zone = y.pause_until.zone = 0; /* Older servers have stored the client's time zone. */
     struct codec_json_pair *mx = js_metadata_for_storage(&x.metadata, 0),
                            *my = js_metadata_for_storage(&y.metadata, 0);
     bool equal = mx != NULL && my != NULL && js_document_equal(&consumer_config_table, &x, &y);

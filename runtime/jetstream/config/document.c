@@ -1,4 +1,5 @@
 #include "base/json_alloc.h"
+#include "base/must.h"
 #include "jetstream/config/document.h"
 #include <stdarg.h>
 #include <stdio.h>
@@ -41,6 +42,75 @@ bool js_document_read(const struct codec_json_table *table, void *into, slice js
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     codec_json_error_text(&error, json, sentence);
     return js_fail_text(f, JS_ERR_INVALID_JSON, "%s", sentence);
+}
+
+/* Returns whether the table can read an object with only this member, or the error if it cannot. */
+static enum js_error try_member(const struct codec_json_table *table, slice member)
+{
+    struct js_failure why = {0};
+    struct codec_out alone = js_format("{%.*s}", (int)member.len, (const char *)member.ptr);
+    void *document = must_calloc(1, table->size);
+    if (!codec_out_ok(&alone))
+        js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
+    else if (js_document_read(table, document, codec_out_slice(&alone), false, &why))
+        js_document_free(table, document);
+    free(document);
+    free(alone.ptr);
+    return why.error;
+}
+
+/* Copies a JSON object without the members that the table cannot read, and describes the first of those in
+ * `invalid`. Returns false if the text is no object, or on allocation failure. */
+static bool copy_readable(const struct codec_json_table *table, slice json, struct codec_out *out,
+                          struct js_failure *invalid)
+{
+    struct codec_json parser;
+    struct codec_json_token key, token;
+    enum codec_json_event event;
+    slice value;
+    codec_json_init(&parser, json);
+    if (codec_json_next(&parser, &token) != CODEC_JSON_OBJECT)
+        return false;
+    codec_out_byte(out, '{');
+    while ((event = codec_json_next(&parser, &key)) == CODEC_JSON_KEY &&
+           codec_json_skip(&parser, codec_json_next(&parser, &token), &token, &value)) {
+        const slice member = slice_make(key.text.ptr, (size_t)(value.ptr - key.text.ptr) + value.len);
+        const enum js_error error = try_member(table, member);
+        if (error == JS_ERR_INSUFFICIENT_RESOURCES)
+            return js_fail(invalid, error);
+        if (error == JS_OK) {
+            codec_out_put(out, out->len > 1 ? SLICE_LIT(",") : SLICE_EMPTY);
+            codec_out_put(out, member);
+        } else if (invalid->error == JS_OK) {
+            const int shown =
+                value.ptr[0] == '{' || value.ptr[0] == '[' || value.len > 128 ? 0 : (int)value.len;
+            js_fail_text(invalid, JS_ERR_INVALID_JSON, "json: invalid value %.*s%sfor field %.*s", shown,
+                         (const char *)value.ptr, shown > 0 ? " " : "", (int)key.text.len,
+                         (const char *)key.text.ptr);
+        }
+    }
+    codec_out_byte(out, '}');
+    return event == CODEC_JSON_OBJECT_END && codec_json_next(&parser, &token) == CODEC_JSON_END &&
+           (codec_out_ok(out) || js_fail(invalid, JS_ERR_INSUFFICIENT_RESOURCES));
+}
+
+bool js_document_read_stored(const struct codec_json_table *table, void *into, slice json, bool strict,
+                             struct js_failure *f)
+{
+    struct js_failure why = {0}, invalid = {0};
+    if (js_document_read(table, into, json, strict, &why))
+        return true;
+    struct codec_out readable = js_out();
+    bool ok = why.error == JS_ERR_INVALID_JSON && copy_readable(table, json, &readable, &invalid) &&
+              invalid.error != JS_OK;
+    if (ok && !strict) {
+        ok = js_document_read(table, into, codec_out_slice(&readable), false, f);
+    } else {
+        *f = ok || invalid.error == JS_ERR_INSUFFICIENT_RESOURCES ? invalid : why;
+        ok = false;
+    }
+    free(readable.ptr);
+    return ok;
 }
 
 bool js_document_copy(const struct codec_json_table *table, void *to, const void *from)

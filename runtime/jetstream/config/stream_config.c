@@ -168,7 +168,7 @@ bool stream_meta_read(slice json, bool strict, int64_t *created, struct stream_c
                       struct js_failure *f)
 {
     struct stream_document d = {.created = js_time_at(STORE_TIME_NONE)};
-    bool ok = js_document_read(&meta_table, &d, json, strict, f);
+    bool ok = js_document_read_stored(&meta_table, &d, json, strict, f);
     *out = d.config;
     *created = js_time_ns(d.created);
     return ok;

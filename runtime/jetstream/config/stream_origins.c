@@ -21,13 +21,18 @@ static const struct subject_mapping *mapping_of(const struct stream_source *s, s
     return &((const struct subject_mapping *)s->subject_transforms.items)[i];
 }
 
+static bool check_filter(struct stream_check *k, slice filter, enum js_error error)
+{
+    return filter.len == 0 || codec_subject_is_valid(filter) ||
+           js_fail_text(k->failure, error, "invalid subject %.*s", (int)filter.len, (const char *)filter.ptr);
+}
+
 static bool check_mapping(struct stream_check *k, const struct subject_mapping *m, enum js_error bad_source,
                           enum js_error bad_mapping)
 {
     char why[TRANSFORM_ERROR_MAX];
-    if (m->src.len > 0 && !codec_subject_is_valid(m->src))
-        return js_fail_text(k->failure, bad_source, "invalid subject %.*s", (int)m->src.len,
-                            (const char *)m->src.ptr);
+    if (!check_filter(k, m->src, bad_source))
+        return false;
     return transform_check(m->src, m->dest, why, sizeof(why)) ||
            js_fail_text(k->failure, bad_mapping, "%s", why);
 }
@@ -226,6 +231,8 @@ static bool check_source_mappings(struct stream_check *k, const struct stream_so
     size_t count = s->subject_transforms.count;
     if (s->filter_subject.len > 0 && count > 0)
         return js_fail(k->failure, JS_ERR_SOURCE_MULTIPLE_FILTERS_NOT_ALLOWED);
+    if (!check_filter(k, s->filter_subject, JS_ERR_SOURCE_INVALID_SUBJECT_FILTER))
+        return false;
     for (size_t i = 0; i < count; i++) {
         if (!check_mapping(k, mapping_of(s, i), JS_ERR_SOURCE_INVALID_SUBJECT_FILTER,
                            JS_ERR_SOURCE_INVALID_TRANSFORM_DESTINATION))

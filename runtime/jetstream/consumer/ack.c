@@ -20,7 +20,7 @@ static void acknowledge_all(struct consumer *c, uint64_t dseq, uint64_t seq, int
     }
     while ((e = seqmap_after(&s->pending, last)) != NULL && e->key <= seq) {
         last = e->key;
-        dseq = dseq > e->a ? dseq : e->a;
+        dseq = e->a > 0 ? e->a : dseq;
         if (keeps_interest(c))
             buf_u64(&settled, last);
     }

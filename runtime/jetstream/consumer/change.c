@@ -212,9 +212,9 @@ static void release_skipped(struct consumer *c, bool skips, bool written, int64_
         c->sink->settled(c->ctx, 0);
 }
 
-bool start_again(struct consumer *c, uint64_t at, int64_t now)
+bool start_again(struct consumer *c, uint64_t at, uint64_t lasts_through, int64_t now)
 {
-    const struct consumer_entry e = {.kind = CONSUMER_ENTRY_RESET, .stream = at};
+    const struct consumer_entry e = {.kind = CONSUMER_ENTRY_RESET, .stream = at, .count = lasts_through};
     bool written = decide(c, &e, now); /* The state in memory is reset even if its write fails. */
     if (c->config.sourcing && at == 1 && c->config.opt_start_seq > 1) /* See stored_cursor. */
         written &= remark(c, (struct remark){.kind = REMARK_PASSED, .key = REMARK_ONLY, .a = at}, now);
@@ -239,6 +239,22 @@ bool start_again(struct consumer *c, uint64_t at, int64_t now)
     return written;
 }
 
+/* Returns the bound of a new list of last messages, or 0 if the consumer has no such list. As for a new
+ * consumer, the list includes the messages that have become the last of their subjects by a removal. */
+static uint64_t renew_lasts(struct consumer *c, int64_t now)
+{
+    struct store_state st;
+    const struct seqmap_entry *e;
+    if (!needs_lasts(c))
+        return 0;
+    for (uint64_t seq = 0; (e = seqmap_after(remarked(c, REMARK_NOT_LAST), seq)) != NULL;) {
+        seq = e->key;
+        (void)remark(c, (struct remark){.kind = REMARK_NOT_LAST, .key = seq}, now);
+    }
+    store_state(c->stream->store, &st);
+    return st.last;
+}
+
 static bool reset_at(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at, struct js_failure *f)
 {
     if (seq > STORE_SEQUENCE_MAX)
@@ -252,7 +268,7 @@ static bool reset_at(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at
                  remark_on(c, REMARK_RESET, REMARK_ONLY).b != 0;
     undo_note_start(c, *at, seq == 0);
     bool written = remark(c, (struct remark){.kind = REMARK_LOST, .key = REMARK_ONLY}, now);
-    written &= start_again(c, *at, now);
+    written &= start_again(c, *at, renew_lasts(c, now), now);
     if (seq > c->stream->visible + 1)
         written &= remark(c, (struct remark){.kind = REMARK_RESET, .key = REMARK_ONLY, .a = seq}, now);
     /* A mirror or source that attaches resets its consumer, which may supersede a direct one. */

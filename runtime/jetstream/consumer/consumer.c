@@ -8,9 +8,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define EPHEMERAL_TIMEOUT (5 * NS_PER_SECOND)
-#define INACTIVE_REPEAT   (30 * NS_PER_SECOND)
-#define FLOOR_CHECK       (60 * NS_PER_SECOND)
+#define INACTIVE_REPEAT (30 * NS_PER_SECOND)
+#define FLOOR_CHECK     (60 * NS_PER_SECOND)
 
 /* The value of wake_requested during consumer_run. It suppresses calls of sink->wake, because consumer_run
  * requests the next run when it ends. */
@@ -211,13 +210,14 @@ static int64_t jitter(const struct consumer *c, int64_t from, int64_t range)
 }
 
 /* The timeout gets a random extension, so that many consumers do not expire at once. Only a push consumer
- * with a configured threshold gets the exact value. */
+ * whose threshold is not the default gets the exact value. */
 void set_inactive_after(struct consumer *c, int64_t now)
 {
     struct consumer_config *config = &c->config;
-    bool exact = is_push(c) && config->inactive_threshold > 0;
-    if (config->inactive_threshold <= 0 && config->durable_name.len == 0)
-        config->inactive_threshold = EPHEMERAL_TIMEOUT;
+    const bool ephemeral = config->durable_name.len == 0;
+    if (config->inactive_threshold <= 0 && ephemeral)
+        config->inactive_threshold = EPHEMERAL_THRESHOLD;
+    const bool exact = is_push(c) && !(ephemeral && config->inactive_threshold == EPHEMERAL_THRESHOLD);
     c->inactive_after = config->inactive_threshold <= 0 ? 0 : span(config->inactive_threshold);
     if (c->inactive_after > 0 && !exact)
         c->inactive_after += jitter(c, 100 * MS, 900 * MS);

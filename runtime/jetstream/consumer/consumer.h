@@ -283,8 +283,10 @@ void consumer_dead_letter_reply(struct consumer *, uint64_t seq, const struct co
  * count toward max_deliver. Does nothing unless that is the message's last delivery. Only this leader
  * remembers it. */
 void consumer_delivery_not_sent(struct consumer *, uint64_t seq, int64_t ts);
-/* A former leader reports the same by an ack with this payload, and with `ts` as the subject's timestamp.
- * Other servers ignore that ack. */
+/* Queues the message of such a delivery for the next subscriber, without its ack wait. */
+void consumer_deliver_again(struct consumer *, uint64_t seq, int64_t ts, int64_t now);
+/* A former leader reports an unsent delivery by an ack with this payload, and with `ts` as the subject's
+ * timestamp. Other servers ignore that ack. */
 #define CONSUMER_UNSENT "-UNSENT"
 /* Reports that a dead letter which sink->dead_letter had accepted could not be sent after all. */
 void consumer_dead_letter_not_sent(struct consumer *, uint64_t seq, enum consumer_verdict, int64_t now);

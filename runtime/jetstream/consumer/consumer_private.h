@@ -120,6 +120,7 @@ struct flow {
     bool queued;       /* the last reply has waited in a queue, so probes decide about the window */
     int64_t byte_cost; /* ns that a byte took in the latest probe; 0: unknown */
     struct flow_probe probe;
+    bool awaits_pause; /* TIMER_HEARTBEAT is set to the end of a burst, which comes before the heartbeat. */
     uint64_t replies;  /* The number of requests that the reader has replied to. */
     int64_t report_at; /* The earliest time for the next push_report. */
 };
@@ -347,9 +348,9 @@ void apply_settings(struct consumer *);
 void catch_up(struct consumer *, int64_t now);
 /* Moves the consumer back if its stream was rolled back, and records the stream's term (epochs.c). */
 void follow_epochs(struct consumer *, int64_t now);
-/* Forgets all deliveries, and continues at that sequence (change.c). Returns false if that was not written.
- */
-bool start_again(struct consumer *, uint64_t at, int64_t now);
+/* Forgets all deliveries, and continues at that sequence (change.c). Unless `lasts_through` is 0, it replaces
+ * the bound of the list of last messages. Returns false if that was not written. */
+bool start_again(struct consumer *, uint64_t at, uint64_t lasts_through, int64_t now);
 /* Schedules a write of the state, unless one is scheduled. */
 void flush_soon(struct consumer *, int64_t now);
 /* Sets a deadline, or cancels it with CONSUMER_IDLE. Calls sink->wake if it is the earliest. */
@@ -387,6 +388,9 @@ enum store_rc choose_start(struct consumer *, int64_t now);
 /* Returns the start that the configuration selects now, or 1 if the store cannot tell. Updates the bound of a
  * last_per_subject consumer, and leaves its position to the caller. */
 uint64_t choose_start_again(struct consumer *);
+/* Returns true if the consumer needs a list of each subject's last message. A stream that keeps one message
+ * per subject needs no list. */
+bool needs_lasts(const struct consumer *);
 /* Returns whether choose_start may have left the consumer before its start time, because a tier had to
  * download an index first. */
 bool start_may_be_early(const struct consumer *);
@@ -736,6 +740,8 @@ bool window_is_full(const struct consumer *);
 void begin_flow_control(struct consumer *);
 /* Counts delivered bytes, and sends a flow control request when one is due. */
 void count_flow(struct consumer *, size_t size, int64_t now);
+/* Sets the heartbeat's timer after a delivery. */
+void push_delay_heartbeat(struct consumer *, int64_t now);
 /* Sends a push consumer's idle heartbeat and schedules the next. */
 void push_heartbeat(struct consumer *, int64_t now);
 /* Returns true, and makes its mirror or source attach again, if the consumer takes no acks although an update

@@ -64,7 +64,7 @@ static bool move_back(struct consumer *c, uint64_t trusted, int64_t now)
                  "goes back from sequence %" PRIu64 " to %" PRIu64
                  ", because its stream was rolled back to %" PRIu64,
                  stored_cursor(c), at, trusted);
-    bool written = start_again(c, at, now);
+    bool written = start_again(c, at, 0, now);
     if (state_of(c)->lasts_through > trusted) {
         const struct consumer_entry bound = {
             .kind = CONSUMER_ENTRY_SKIPPED, .stream = at, .count = trusted > 0 ? trusted : 1};

@@ -29,6 +29,8 @@
  * leaves in a write of its own. In one compressed block or TLS record with the messages, it would arrive
  * together with the probe. */
 #define HEAD_START (10 * MS)
+/* With ack policy flow_control, the consumer requests the acks of its deliveries after this time. */
+#define ACK_DELAY FLOW_HEARTBEAT_MIN
 
 static void set_flow_window(struct consumer *c, int64_t bytes);
 static void request_flow_control(struct consumer *c, int64_t now);
@@ -126,18 +128,37 @@ void push_report(struct consumer *c, int64_t now)
     c->flow.report_at = now + span(c->config.idle_heartbeat);
 }
 
+void push_delay_heartbeat(struct consumer *c, int64_t now)
+{
+    const struct consumer_config *k = &c->config;
+    c->flow.awaits_pause = k->ack_policy == CONSUMER_ACK_FLOW_CONTROL && k->idle_heartbeat > ACK_DELAY;
+    if (k->idle_heartbeat > 0)
+        set_timer(c, TIMER_HEARTBEAT, now + (c->flow.awaits_pause ? ACK_DELAY : span(k->idle_heartbeat)));
+}
+
+static void request_acks(struct consumer *c, int64_t now)
+{
+    if (c->config.ack_policy == CONSUMER_ACK_FLOW_CONTROL && state_of(c)->pending.count > 0 && !c->flow.open)
+        request_flow_control(c, now);
+}
+
 void push_heartbeat(struct consumer *c, int64_t now)
 {
     if (!c->bound)
         return;
+    if (c->flow.awaits_pause) {
+        c->flow.awaits_pause = false;
+        request_acks(c, now);
+        set_timer(c, TIMER_HEARTBEAT, now + span(c->config.idle_heartbeat));
+        return;
+    }
     if (withholds_heartbeat(c)) { /* A short download must not cost a whole interval. */
         set_timer(c, TIMER_HEARTBEAT, now + span(c->config.idle_heartbeat) / 4);
         return;
     }
     send_heartbeat(c, c->config.deliver_subject);
     c->flow.report_at = now + span(c->config.idle_heartbeat);
-    if (c->config.ack_policy == CONSUMER_ACK_FLOW_CONTROL && state_of(c)->pending.count > 0 && !c->flow.open)
-        request_flow_control(c, now);
+    request_acks(c, now);
     /* If the client has never replied to flow control, the window doubles at each heartbeat up to the Go
      * server's initial size. */
     if (c->flow.open && c->flow.fastest == 0 && now - c->flow.asked_at >= LONGEST_PATH &&
@@ -274,12 +295,12 @@ void push_check_reader(struct consumer *c, int64_t now)
 }
 
 /* Returns true if a consumer with the flow control ack policy must request acks now. An idle consumer
- * requests them with its heartbeat, but steady deliveries postpone the heartbeat. */
+ * requests them by its timer, but steady deliveries postpone that. */
 static bool acks_are_due(const struct consumer *c, int64_t now)
 {
     const struct consumer_config *k = &c->config;
     return k->ack_policy == CONSUMER_ACK_FLOW_CONTROL &&
-           (now - c->flow.asked_at >= span(k->idle_heartbeat) ||
+           (now - c->flow.asked_at >= ACK_DELAY ||
             (k->max_ack_pending > 0 && state_of(c)->pending.count >= (uint64_t)k->max_ack_pending));
 }
 

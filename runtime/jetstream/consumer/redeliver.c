@@ -19,6 +19,13 @@ void consumer_delivery_not_sent(struct consumer *c, uint64_t seq, int64_t ts)
         seqmap_put(&c->unsent, seq)->b = ts;
 }
 
+void consumer_deliver_again(struct consumer *c, uint64_t seq, int64_t ts, int64_t now)
+{
+    const struct seqmap_entry *e = awaits_ack(c, seq);
+    if (e != NULL && e->b == ts)
+        retry_early(c, seq, now);
+}
+
 uint64_t counted_deliveries(const struct consumer *c, uint64_t seq)
 {
     const struct seqmap_entry *unsent = c->unsent.count > 0 ? seqmap_get(&c->unsent, seq) : NULL;

@@ -107,8 +107,7 @@ static enum sent push(struct consumer *c, const struct candidate *m, const struc
     if (v != CONSUMER_TAKEN)
         return SENT_WAIT;
     enum sent sent = record(c, m, now);
-    if (c->config.idle_heartbeat > 0)
-        set_timer(c, TIMER_HEARTBEAT, now + span(c->config.idle_heartbeat));
+    push_delay_heartbeat(c, now);
     count_flow(c, to.len + reply.len + msg->hdr.len + msg->data.len, now);
     return sent;
 }

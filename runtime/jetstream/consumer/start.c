@@ -7,9 +7,7 @@
 #include "store/tail.h"
 #include "tier/tier.h"
 
-/* Returns true if the consumer needs a list of each subject's last message. A stream that keeps one message
- * per subject needs no list. */
-static bool needs_lasts(const struct consumer *c)
+bool needs_lasts(const struct consumer *c)
 {
     return c->config.deliver_policy == DELIVER_LAST_PER_SUBJECT && c->config.opt_start_seq == 0 &&
            c->stream->config->max_msgs_per_subject != 1;

@@ -187,7 +187,7 @@ static enum meta_fault read_document(const struct store_root *r, const struct as
     d->sum_key = stream ? hash_key_of(a->stream) : hash_key_consumer(a->stream, a->consumer);
     snprintf(context, sizeof context, "%.*s%s%.*s", ROOT_TEXT(a->stream), stream ? "" : ".",
              ROOT_TEXT(a->consumer));
-    return meta_read(r->disk, d->dir, &d->sum_key, stream, &keys, slice_str(context), &d->file);
+    return meta_read(r->disk, d->dir, &d->sum_key, true, &keys, slice_str(context), &d->file);
 }
 
 static enum store_rc rc_of(enum meta_fault fault, const struct document *d)

@@ -10,6 +10,7 @@
 #include "store/storage_edit.h"
 #include "store/storage_hold.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <midge/subject.h>
 #include <stdio.h>
@@ -37,8 +38,8 @@ static void log_fault(struct log *log, const char *dir, const char *what, enum m
         log_wrn(log, "  Error reading %s metafile checksum \"%s/meta.sum\": %s", what, dir, why);
         return;
     case META_SUM_DIFFERS:
-        log_wrn(log, "  Stream metafile \"%s/meta.inf\": checksums do not match \"%s\" vs \"%s\"", dir,
-                f->file_sum, f->real_sum);
+        log_wrn(log, "  %c%s metafile \"%s/meta.inf\": checksums do not match", toupper(what[0]), what + 1,
+                dir);
         return;
     case META_KEY_LENGTH:
         log_wrn(log, "  Bad %s encryption key length of %zu in \"%s\"", what, f->key_len, dir);
@@ -54,7 +55,7 @@ static void log_fault(struct log *log, const char *dir, const char *what, enum m
 /* Reads and decrypts the metadata file in `dir`. Returns false after logging why it is unusable. The caller
  * frees `file` in either case. */
 static bool load_document(struct stored_account a, const char *dir, const struct hash_key *key, slice context,
-                          bool check_sum, struct meta_file *file)
+                          const char *what, struct meta_file *file)
 {
     struct store_keys keys = a.root->keys;
     keys.info = a.name;
@@ -62,8 +63,8 @@ static bool load_document(struct stored_account a, const char *dir, const struct
     const struct storage_hold *hold = storage_hold_of(a.root->storage, dir);
     *file = (struct meta_file){.fault_rc = hold != NULL ? files_rc(hold->error) : STORE_OK};
     enum meta_fault fault =
-        hold != NULL ? META_UNREADABLE : meta_read(a.root->disk, dir, key, check_sum, &keys, context, file);
-    log_fault(a.log, dir, check_sum ? "stream" : "consumer", fault, file);
+        hold != NULL ? META_UNREADABLE : meta_read(a.root->disk, dir, key, true, &keys, context, file);
+    log_fault(a.log, dir, what, fault, file);
     return fault == META_GOOD;
 }
 
@@ -126,7 +127,7 @@ struct found_consumer *stored_read_consumer(struct stored_account a, const char 
     struct hash_key key = hash_key_consumer(slice_str(stream), directory);
     int n = snprintf(context, sizeof context, "%s.%s", stream, name);
     bool ok = files_path(path, dir, name) && n < (int)sizeof context &&
-              load_document(a, path, &key, slice_make(context, (size_t)n), false, &file) &&
+              load_document(a, path, &key, slice_make(context, (size_t)n), "consumer", &file) &&
               read_consumer_document(c, slice_make(file.json.ptr, file.json.len), &why);
     if (!ok && why.error != JS_OK)
         log_wrn(a.log, "JetStream consumer in \"%s\": %s", path, why.text);
@@ -178,7 +179,7 @@ bool stored_read_config(struct stored_account a, const char *dir, const char *na
     struct meta_file file = {0};
     struct js_failure why = {0}, strict = {0};
     struct hash_key key = hash_key_of(slice_str(name));
-    bool ok = load_document(a, dir, &key, slice_str(name), true, &file);
+    bool ok = load_document(a, dir, &key, slice_str(name), "stream", &file);
     slice json = slice_make(file.json.ptr, file.json.len);
     if (ok && !stream_meta_read(json, true, created, config, &strict) &&
         (strict.error == JS_ERR_INSUFFICIENT_RESOURCES
@@ -223,7 +224,7 @@ int64_t stored_read_stream(struct stored_account a, slice stream, struct stream_
     /* A stream that is being created has a directory before it has meta.inf. The start reports a lost one. */
     bool ok = root_asset_path(a.root, &(struct asset_name){.account = a.name, .stream = stream}, dir) &&
               files_path(path, dir, "meta.inf") && root_has(a.root, path) &&
-              load_document(a, dir, &key, stream, true, &file) &&
+              load_document(a, dir, &key, stream, "stream", &file) &&
               stream_meta_read(buf_view(&file.json), false, &created, config, &why);
     meta_free(&file);
     return ok ? created : STORE_TIME_NONE;

@@ -145,6 +145,16 @@ static int64_t local_time(struct consumer_group *g, const struct entry *e, int64
     return ts > wall && ts > g->leader_ahead ? ts - g->leader_ahead : ts;
 }
 
+static struct consumer_entry delivery_or_ack_of(struct consumer_group *g, const struct entry *e, int64_t now)
+{
+    const struct entry_delivery *d = &e->delivery;
+    const enum consumer_ack policy = g->options.policy.ack;
+    if (d->is_single && (policy == CONSUMER_ACK_ALL || policy == CONSUMER_ACK_FLOW_CONTROL))
+        return (struct consumer_entry){CONSUMER_ENTRY_DELIVERED, d->consumer, d->stream, 1, CONSUMER_DROPPED};
+    return (struct consumer_entry){e->op == ENTRY_ACKED ? CONSUMER_ENTRY_ACKED : CONSUMER_ENTRY_DELIVERED,
+                                   d->consumer, d->stream, d->count, local_time(g, e, now)};
+}
+
 static void apply_entry(struct consumer_group *g, slice bytes, int64_t now)
 {
     struct entry e;
@@ -157,13 +167,11 @@ static void apply_entry(struct consumer_group *g, slice bytes, int64_t now)
     }
     switch (e.op) {
     case ENTRY_DELIVERED:
-    case ENTRY_ACKED:
-        apply_change(g,
-                     &(struct consumer_entry){
-                         e.op == ENTRY_ACKED ? CONSUMER_ENTRY_ACKED : CONSUMER_ENTRY_DELIVERED,
-                         e.delivery.consumer, e.delivery.stream, e.delivery.count, local_time(g, &e, now)},
-                     now);
+    case ENTRY_ACKED: {
+        const struct consumer_entry change = delivery_or_ack_of(g, &e, now);
+        apply_change(g, &change, now);
         return;
+    }
     case ENTRY_SKIP:
     case ENTRY_RESET:
         if (e.op == ENTRY_SKIP && apply_remark(g, bytes))

@@ -37,7 +37,8 @@ static void record_unsent(struct consumer_group *g, uint64_t seq, bool is_unsent
 static void on_decided(void *ctx, const struct consumer_entry *e)
 {
     struct consumer_group *g = ctx;
-    const struct entry_delivery d = {e->consumer, e->stream, e->count, e->ts};
+    const struct entry_delivery d = {
+        .consumer = e->consumer, .stream = e->stream, .count = e->count, .ts = e->ts};
     if (!group_leads(g))
         return;
     size_t at = proposals_begin(&g->out);
@@ -65,6 +66,12 @@ static void on_decided(void *ctx, const struct consumer_entry *e)
         break;
     }
     out_end(g, at);
+    if (e->kind == CONSUMER_ENTRY_RESET && e->count > 0) { /* A reset entry has no room for a trailer. */
+        at = proposals_begin(&g->out);
+        entry_put_skip(&g->out.bytes, e->stream);
+        buf_u64(&g->out.bytes, e->count);
+        out_end(g, at);
+    }
     uint64_t most = g->options.policy.max_deliver;
     if (e->kind == CONSUMER_ENTRY_DELIVERED && most > 0 && g->ahead != NULL)
         record_unsent(g, e->stream, is_held && e->count >= most);
@@ -199,8 +206,8 @@ static bool is_latest_delivery(const struct consumer_group *g, const struct held
     return e != NULL && e->b == h->ts;
 }
 
-/* Emits a held effect. Returns false if a delivery meets backpressure. A message whose subscriber has left,
- * or may not receive it, is dropped, and is redelivered after its ack wait. */
+/* Emits a held effect. Returns false if a delivery meets backpressure. A message whose subscriber has left
+ * goes to the next subscriber. One that its subscriber may not receive is redelivered after its ack wait. */
 static bool emit_held(struct consumer_group *g, const struct held *h, int64_t now)
 {
     const struct consumer_message m = message_of(h);
@@ -209,6 +216,9 @@ static bool emit_held(struct consumer_group *g, const struct held *h, int64_t no
         enum consumer_verdict v = g->real->deliver(g->real_ctx, &m);
         if (v != CONSUMER_TAKEN && v != CONSUMER_BACKPRESSURE && g->engine != NULL)
             consumer_delivery_not_sent(g->engine, h->seq, h->ts);
+        /* With interest left, the next attempt could fail in the same way, and so on without a pause. */
+        if (v == CONSUMER_NO_INTEREST && g->engine != NULL && !g->real->interest(g->real_ctx, m.to))
+            consumer_deliver_again(g->engine, h->seq, h->ts, now);
         if (v == CONSUMER_TAKEN && g->options.policy.max_deliver > 0 && g->ahead != NULL &&
             is_latest_delivery(g, h))
             record_unsent(g, h->seq, false);

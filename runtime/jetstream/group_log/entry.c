@@ -19,6 +19,7 @@
 #define DECISION_ORIGIN      4u
 /* Headers that exceed their 16-bit length are repeated whole at the end of the entry, after this byte. */
 #define LONG_HEADERS_MAGIC 0xd2
+#define SINGLE_ACK         1 /* The byte after an ack's sequences; see entry_delivery.is_single. */
 
 void entry_scratch_free(struct entry_scratch *room)
 {
@@ -96,7 +97,7 @@ static enum entry_rc read_document(const struct codec_json_table *t, slice json,
         return ENTRY_BAD;
     size_t size = 256 + 4 * json.len;
     struct codec_arena arena = codec_arena_on(room_for(room, size), size);
-    const struct codec_json_options options = {.arena = &arena};
+    const struct codec_json_options options = {.arena = &arena, .refuse_unknown = true};
     if (arena.ptr == NULL)
         return ENTRY_NO_MEMORY;
     return codec_json_read(t, into, json, &options, &error) ? ENTRY_OK : ENTRY_BAD;
@@ -136,9 +137,18 @@ static bool take_magic(struct byte_reader *r, uint8_t magic)
     return true;
 }
 
+/* Accepts an entry whose remaining bytes are all zero, which is padding or a set of flags that are off. */
+static enum entry_rc check_end(struct byte_reader *r)
+{
+    while (!r->bad && reader_left(r) > 0)
+        r->bad = take_u8(r) != 0;
+    return r->bad ? ENTRY_BAD : ENTRY_OK;
+}
+
 static void take_decision(struct byte_reader *r, struct entry_message *m)
 {
     uint64_t bits = take_uv(r);
+    r->bad |= (bits & ~(uint64_t)(DECISION_NO_INTEREST | DECISION_SUBJECT | DECISION_ORIGIN)) != 0;
     m->no_interest = (bits & DECISION_NO_INTEREST) != 0;
     m->stored_subject = (bits & DECISION_SUBJECT) != 0 ? take_bytes(r, take_uv(r)) : m->subject;
     if ((bits & DECISION_ORIGIN) != 0) {
@@ -156,17 +166,17 @@ static enum entry_rc read_message(slice body, struct entry_message *m)
     m->reply = take_bytes(&r, take_u16(&r));
     m->hdr = take_bytes(&r, take_u16(&r));
     m->data = take_bytes(&r, take_u32(&r));
-    if (r.bad)
+    uint64_t flags = reader_left(&r) > 0 ? take_uv(&r) : 0; /* Old servers wrote no flags. */
+    if (r.bad || (flags & ~(uint64_t)FLAG_SOURCED) != 0)
         return ENTRY_BAD;
-    m->sourced = (take_uv(&r) & FLAG_SOURCED) != 0; /* Old servers wrote no flags, which reads as 0. */
+    m->sourced = flags != 0;
     m->origin_ts = m->origin_latest = 0;
     m->decided = take_magic(&r, DECISION_MAGIC);
     if (m->decided)
         take_decision(&r, m);
-    bool has_long_headers = take_magic(&r, LONG_HEADERS_MAGIC);
-    if (has_long_headers)
+    if (take_magic(&r, LONG_HEADERS_MAGIC))
         m->hdr = take_bytes(&r, take_uv(&r));
-    return (m->decided || has_long_headers) && r.bad ? ENTRY_BAD : ENTRY_OK;
+    return check_end(&r);
 }
 
 static enum entry_rc decompress_entry(slice packed, struct entry_scratch *room, slice *body)
@@ -335,8 +345,10 @@ static enum entry_rc read_delivery(struct byte_reader *r, bool whole, struct ent
     if (whole) {
         d->count = take_uv(r);
         d->ts = take_sv(r);
+    } else {
+        d->is_single = take_magic(r, SINGLE_ACK);
     }
-    return r->bad ? ENTRY_BAD : ENTRY_OK;
+    return check_end(r);
 }
 
 /* ---- reading any entry ---- */
@@ -387,6 +399,9 @@ enum entry_rc entry_read(slice bytes, struct entry_scratch *room, struct entry *
     case ENTRY_SKIP:
     case ENTRY_RESET:
         e->at.seq = take_u64(&r);
+        /* The trailers of a skip are two whole numbers and then a remark (consumer_group_apply.c). */
+        if (op == ENTRY_SKIP && reader_left(&r) < 2 * sizeof(uint64_t) && reader_left(&r) != sizeof(uint64_t))
+            return check_end(&r);
         e->at.reply = op == ENTRY_RESET ? slice_make(r.p, reader_left(&r)) : SLICE_EMPTY;
         return r.bad ? ENTRY_BAD : ENTRY_OK;
     case ENTRY_REQUEST:

@@ -1,7 +1,8 @@
 /* entry.h: encodes and decodes the Raft entries of streams and consumers, in the Go server's format.
  *
  * An entry is an operation byte and a body (docs/spec/jetstream-cluster.md 2, 5 and 6). Entries come from
- * other servers, so the readers check every length and bound the decompressed size.
+ * other servers, so the readers check every length and bound the decompressed size. They refuse a flag, a
+ * member or trailing bytes that they do not know, because a newer server may have changed the meaning.
  *
  * The slices of a decoded entry point into the input or into the scratch memory (struct entry_scratch), and
  * are valid until either changes. Writers append to a byte_buf and set its `failed` on allocation failure.
@@ -106,12 +107,15 @@ struct entry_remove {
     slice fact;
 };
 
-/* The body of ENTRY_DELIVERED. ENTRY_ACKED has only the first two fields. */
+/* The body of ENTRY_DELIVERED. ENTRY_ACKED has only the first two fields and `is_single`. */
 struct entry_delivery {
     uint64_t consumer;
     uint64_t stream;
     uint64_t count;
     int64_t ts;
+    /* The ack settles only this message, whatever the ack policy. The Go server sets it for a pending message
+     * that has left the stream. midge does not write it, because earlier releases of both would ignore it. */
+    bool is_single;
 };
 
 struct entry {

@@ -20,6 +20,12 @@ enum {
 
 /* ---- lifecycle ---- */
 
+void stream_group_set_formats(struct stream_group *g, bool snapshots_sources, bool one_by_one)
+{
+    g->snapshots_sources = snapshots_sources;
+    g->one_by_one = one_by_one;
+}
+
 struct stream_group *stream_group_new(const struct stream_group_options *o)
 {
     struct stream_group *g = must_calloc(1, sizeof *g);
@@ -27,9 +33,8 @@ struct stream_group *stream_group_new(const struct stream_group_options *o)
     g->link = o->link;
     g->outstanding = o->outstanding;
     g->log_bytes = o->log_bytes;
-    g->one_by_one = o->one_by_one;
     g->decides = o->decides;
-    g->snapshots_sources = o->snapshots_sources;
+    stream_group_set_formats(g, o->snapshots_sources, o->one_by_one);
     g->state_at = g->fetch.at = STORE_TIME_NONE;
     memcpy(g->self, o->self, CATCHUP_NAME);
     snprintf(g->sync, sizeof g->sync, "%.*s", (int)o->sync.len, (const char *)slice_ptr(o->sync));

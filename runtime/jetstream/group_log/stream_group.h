@@ -103,6 +103,8 @@ struct stream_group_options {
 
 /* Creates a group that has no stream yet. */
 struct stream_group *stream_group_new(const struct stream_group_options *);
+/* Replaces the options of these names, after a reload. */
+void stream_group_set_formats(struct stream_group *, bool snapshots_sources, bool one_by_one);
 /* Returns the value for stream_options.log. */
 struct stream_log stream_group_log(struct stream_group *);
 /* Attaches the stream that was created with this group's log. The group borrows it until

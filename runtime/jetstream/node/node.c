@@ -17,6 +17,7 @@
 #include "jetstream/node/control/removal.h"
 #include "jetstream/node/handler.h"
 #include "jetstream/node/recovery/recovery.h"
+#include "jetstream/node/replica/replica.h"
 #include "jetstream/node/requests/requests.h"
 #include "jetstream/raft_groups/balance.h"
 #include "base/must.h"
@@ -230,6 +231,7 @@ static void publish_limits(struct js_node *n, const struct js_node_limits *l)
     atomic_store(&n->meta_bytes, l->meta_bytes);
     atomic_store(&n->stale_reads, l->stale_reads);
     atomic_store(&n->acks_written, l->acks_written);
+    atomic_store(&n->features, l->features);
     if (n->cluster != NULL)
         js_balance_enable(n->cluster, l->balances_leaders);
 }
@@ -261,6 +263,7 @@ struct js_node *js_node_new(const struct js_node_options *o, char err[JS_NODE_ER
     ledger_init(&n->fast_batches, 0);
     publish_limits(n, &(struct js_node_limits){.batches = o->batches,
                                                .max_payload = o->max_payload,
+                                               .features = o->features,
                                                .max_queued_messages = o->max_queued_messages,
                                                .max_queued_bytes = o->max_queued_bytes,
                                                .queues_give_way_to_all = o->queues_give_way_to_all,
@@ -448,8 +451,11 @@ void js_node_loop_reloaded(struct js_node *n, struct net_loop *l)
         js_accounts_apply_config(n);
     if (n->cluster != NULL)
         js_cluster_reloaded(n->cluster, l->index);
-    for (struct hosted_stream *h = n->shards[l->index].streams; h != NULL; h = h->next)
+    for (struct hosted_stream *h = n->shards[l->index].streams; h != NULL; h = h->next) {
         hosted_stream_reload(h);
+        if (h->replica != NULL)
+            replica_reload(h->replica);
+    }
 }
 
 void js_node_loop_stop(struct js_node *n, struct net_loop *l)

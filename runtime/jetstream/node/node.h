@@ -29,6 +29,14 @@ enum js_stale_reads {
     JS_STALE_NONE,  /* `stale_reads: false` */
 };
 
+/* The feature flags. */
+struct js_features {
+    bool ack_v2;            /* js_ack_fc_v2: ack subjects name domain and account */
+    bool api_reply_v2;      /* js_api_reply_v2: see sourcing_options.scoped_replies */
+    bool snapshots_sources; /* js_snapshot_sources */
+    bool no_ranges;         /* js_raft_delete_range is off, for the sake of older servers */
+};
+
 /* The options of a server in a JetStream cluster. */
 struct js_node_clustering {
     bool on;
@@ -40,9 +48,7 @@ struct js_node_clustering {
     /* Once a minute, the meta group takes a snapshot if its log has more entries or bytes than these. With 0
      * for both, it does so whenever the log has grown. */
     int64_t meta_entries, meta_bytes;
-    int64_t max_catchup;    /* bytes in flight to all replicas that catch up; 0: the default */
-    bool snapshots_sources; /* feature flag js_snapshot_sources */
-    bool no_ranges;         /* feature flag js_raft_delete_range is off, for the sake of older servers */
+    int64_t max_catchup; /* bytes in flight to all replicas that catch up; 0: the default */
     enum js_stale_reads stale_reads;
     bool acks_written;     /* `replica_ack: written` */
     bool balances_leaders; /* raft_groups/balance.h */
@@ -91,8 +97,7 @@ struct js_node_options {
     slice system_account;           /* The name of the system account. */
     bool lenient;                   /* accept requests with unknown JSON fields */
     size_t max_requests, max_infos; /* API requests that may wait for streams (api.h); 0: the default */
-    bool ack_v2;                    /* feature flag js_ack_fc_v2: ack subjects name domain and account */
-    bool api_reply_v2;              /* feature flag js_api_reply_v2: see sourcing_options.scoped_replies */
+    struct js_features features;    /* at the start */
     struct js_node_clustering clustering;
     /* [any loop] Returns whether the finding has lasted long enough to count as a problem. Sets *age to the
      * ns for which the scans have reported it, or to 0. May be NULL. */
@@ -127,6 +132,7 @@ struct js_node_limits {
     int64_t max_ha_assets, meta_entries, meta_bytes; /* as in struct js_node_clustering */
     enum js_stale_reads stale_reads;
     bool acks_written, balances_leaders;
+    struct js_features features;
 };
 /* [any] Copies the limits, which the API loop applies soon. */
 void js_node_limit(struct js_node *, const struct js_node_limits *);

@@ -6,9 +6,7 @@
 #include "jetstream/node/clustered/clustered_holder.h"
 #include "jetstream/node/clustered/copy_evidence.h"
 #include "jetstream/node/hosted/hosted_stream.h"
-
-/* A stream that is being created counts as running for this long before its shard has an engine for it. */
-#define CREATION_NS (5 * NS_PER_SECOND)
+#include "jetstream/node/view_problems.h"
 
 const char *js_view_volume_error(const struct js_node *n)
 {
@@ -49,7 +47,7 @@ static bool has_engine(const struct js_node *n, const struct asset_stream *s)
     enum hosted_stream_state state = h->state;
     if (state == HOSTED_STREAM_NEW)
         return !s->now->recovered &&
-               llabs(js_shard_wall(n->api_shard) - js_time_ns(s->now->created)) < CREATION_NS;
+               llabs(js_shard_wall(n->api_shard) - js_time_ns(s->now->created)) < JS_CREATION_NS;
     return state == HOSTED_STREAM_PREPARED || state == HOSTED_STREAM_OPEN;
 }
 

@@ -8,6 +8,9 @@
 #include "base/problem.h"
 #include "jetstream/node/view.h"
 
+/* A new stream passes the health probe for this long while it starts. */
+#define JS_CREATION_NS (5 * NS_PER_SECOND)
+
 /* [API loop] Reports what keeps this server from being a current member of the meta group, or from using its
  * store. */
 void js_find_member_problems(const struct js_node *, const struct finding_sink *);

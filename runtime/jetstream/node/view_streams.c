@@ -45,6 +45,16 @@ static const char *stream_trouble(const struct hosted_stream *h, char text[JS_HE
     return text;
 }
 
+/* Returns true for a stream that has only just been created, and may still lack its files or its first
+ * leader. After a restart it returns false, because the next member must not stop before this one has caught
+ * up. */
+static bool is_starting(const struct hosted_stream *h)
+{
+    const int64_t created = stream_created(h->engine);
+    return created > h->shard->node->writer.run.now &&
+           llabs(js_shard_wall(h->shard) - created) < JS_CREATION_NS;
+}
+
 /* Reports the problems of a stream's replica. Returns true if one of them fails the health probe. */
 static bool check_replica(const struct hosted_stream *h, struct finding about,
                           const struct finding_sink *sink)
@@ -55,7 +65,8 @@ static bool check_replica(const struct hosted_stream *h, struct finding about,
     bool has_leader = hosted_stream_leads(h) || atomic_load(&h->role.leader) != 0;
     /* A replica that only waits for room under a storage limit passes the probe. A restart would not help,
      * and the replica follows again while another member restarts. */
-    bool fails = why != NULL && (!damage.awaits_limit || damage.is_broken || damage.is_damaged);
+    bool is_excused = damage.awaits_limit || (is_starting(h) && !damage.rests);
+    bool fails = why != NULL && (!is_excused || damage.is_broken || damage.is_damaged);
     /* The replica has stopped after a failed write. */
     bool lacks_disk = damage.rests && !damage.awaits_limit;
     about.passes_probe = about.passes_probe || !fails;
@@ -96,7 +107,7 @@ static bool check_service(const struct hosted_stream *h, struct finding about,
 {
     char text[JS_HEALTH_TEXT];
     if (!hosted_stream_is_ready(h)) {
-        about.passes_probe = h->shard->node->clustered == NULL;
+        about.passes_probe = h->shard->node->clustered == NULL || is_starting(h);
         problem_report(sink, PROBLEM_STREAM_NOT_READY, about, "%s",
                        about.passes_probe ? "is being opened" : "stream not found");
         if (!about.passes_probe)

@@ -4,6 +4,7 @@
 #include "base/log_fields.h"
 #include "base/must.h"
 #include "jetstream/config/js_time.h"
+#include "raft/in_sync.h"
 
 #include <midge/duration.h>
 #include <midge/json.h>
@@ -82,7 +83,7 @@ void js_group_log_waiting(const struct js_cluster *c, const struct raft_group *g
 }
 
 /* A follower is healthy if it receives its leader's heartbeats, counts toward the quorum and keeps pace with
- * the commits. */
+ * the commits. It stays healthy for a moment while the leader changes. */
 const char *js_group_health_error(const struct js_cluster *c, const struct raft_group *g,
                                   char text[JS_HEALTH_TEXT])
 {
@@ -94,7 +95,9 @@ const char *js_group_health_error(const struct js_cluster *c, const struct raft_
     if (s.leading)
         return NULL;
     bool heard = s.leader != 0 && find_status(raft_node_raft(raft_group_node(g)), s.leader, &leader) &&
-                 leader.last_heard > 0 && raft_group_now(g) - leader.last_heard <= 2 * RAFT_HEARTBEAT;
+                 leader.last_heard > 0 && raft_group_now(g) - leader.last_heard <= RAFT_LIVE;
+    const int64_t in_sync_at = raft_in_sync_at(raft_node_raft(raft_group_node(g)));
+    heard |= in_sync_at > 0 && raft_group_now(g) - in_sync_at <= 2 * RAFT_HEARTBEAT;
     bool follows = s.current || (heard && !s.catching_up && !s.paused && s.commit > 0 && s.keeps_pace);
     return follows && !s.forgot && !s.learner ? NULL : js_group_explain(c, g, "group node unhealthy", text);
 }

@@ -231,15 +231,14 @@ static bool put_request_subject(const struct upstream *in, const char *prefix, s
 /* ---- sending requests ---- */
 
 /* Appends "DOMAIN.ACCOUNT_HASH.STREAM.CONSUMER." for a request on PREFIX.CONSUMER.VERB.STREAM[.CONSUMER]. The
- * domain is the second token of an external prefix, and otherwise "_". */
+ * domain and the account are this server's, and "_" stands for no domain. */
 static void put_scope(const struct sourcing *s, slice request, slice consumer, struct codec_out *reply)
 {
     char hash[HASH_LEN];
-    slice rest = request, token, domain = SLICE_LIT("_"), stream = SLICE_EMPTY;
-    for (unsigned i = 0; codec_subject_token(&rest, &token) && !slice_eq_str(token, "CONSUMER"); i++) {
-        if (i == 1 && !slice_starts(request, SLICE_LIT("$JS.API.")))
-            domain = token;
-    }
+    const slice domain = s->domain.len > 0 ? text_of(&s->domain) : SLICE_LIT("_");
+    slice rest = request, token, stream = SLICE_EMPTY;
+    while (codec_subject_token(&rest, &token) && !slice_eq_str(token, "CONSUMER"))
+        continue;
     if (codec_subject_token(&rest, &token))
         codec_subject_token(&rest, &stream);
     hash_name8(text_of(&s->account), hash);
@@ -469,7 +468,7 @@ static const struct codec_json_table refusal_table =
 struct made {
     slice deliver_subject;
     slice ack_policy;
-    int64_t inactive_threshold;
+    int64_t inactive_threshold, idle_heartbeat;
     uint64_t opt_start_seq;
     struct js_time opt_start_time;
     bool has_opt_start_time;
@@ -478,6 +477,7 @@ static const struct codec_json_field made_rows[] = {
     FIELD(struct made, deliver_subject, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct made, ack_policy, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct made, inactive_threshold, CODEC_JSON_T_INT, KEEP),
+    FIELD(struct made, idle_heartbeat, CODEC_JSON_T_INT, KEEP),
     FIELD(struct made, opt_start_seq, CODEC_JSON_T_UINT, KEEP),
     FIELD_TIME(struct made, opt_start_time),
 };
@@ -734,6 +734,7 @@ static void attach_to_consumer(struct upstream *in, const struct answer *a, int6
     upstream_record(in);
     in->delivery = 0;
     in->stalls = 0;
+    in->heartbeat = a->config.idle_heartbeat;
     clear(&in->stalled);
     in->last_received = now;
     in->state = UPSTREAM_RUNNING;

@@ -532,6 +532,18 @@ static void locate(struct sourcing *s, int64_t now)
     }
 }
 
+int64_t upstream_silence_limit(const struct upstream *in, int64_t least)
+{
+    if (in->heartbeat <= least / 3)
+        return least;
+    return 3 * (in->heartbeat < FLOW_HEARTBEAT_MAX ? in->heartbeat : FLOW_HEARTBEAT_MAX);
+}
+
+void sourcing_scope_replies(struct sourcing *s, bool on)
+{
+    s->options.scoped_replies = on;
+}
+
 void upstream_note_pause(struct upstream *in, int64_t now)
 {
     int64_t pause = now - in->last_received;
@@ -544,7 +556,8 @@ void upstream_note_pause(struct upstream *in, int64_t now)
  * message, and a new consumer would only send that message again. */
 static void check_silence(struct upstream *in, int64_t now)
 {
-    int64_t usual = in->config->has_consumer ? DURABLE_SILENCE : SILENCE, silence = now - in->last_received;
+    const int64_t usual = upstream_silence_limit(in, in->config->has_consumer ? DURABLE_SILENCE : SILENCE);
+    const int64_t silence = now - in->last_received;
     if (silence < usual) {
         in->at = in->last_received + usual;
         superseded_delete(in);

@@ -52,6 +52,9 @@ struct sourcing_options {
     struct sourcing_sink sink;
 };
 
+/* Replaces `scoped_replies` for the next requests, after a reload. */
+void sourcing_scope_replies(struct sourcing *, bool on);
+
 /* For a follower, which runs no sourcing: makes the stream track the positions of its configured sources
  * (stream_track_sources). Returns false on allocation failure. */
 bool sourcing_track(struct stream *);

@@ -160,6 +160,7 @@ struct upstream {
     bool is_beside_origin; /* The origin is on this server or in its cluster. */
     bool origin_absent;    /* The origin's heartbeats, or its reply to the last request, are missing. */
     int64_t last_received; /* time of the last reply, message or heartbeat, or STORE_TIME_NONE */
+    int64_t heartbeat;     /* the idle_heartbeat that the origin has reported for the consumer, or 0 */
     /* A silence shorter than this does not make the upstream replace its consumer; see
      * upstream_note_pause. */
     int64_t allowed_pause;
@@ -442,6 +443,8 @@ void upstream_retry(struct upstream *, bool failed, int64_t now);
 void upstream_pause(struct upstream *, int64_t now);
 /* Like upstream_retry without the usual delay, after the origin has asked for a new consumer. */
 void upstream_renew(struct upstream *, int64_t now);
+/* Returns the time in which three of the consumer's heartbeats are missed, or `least` if that is longer. */
+int64_t upstream_silence_limit(const struct upstream *, int64_t least);
 /* Records the time since `last_received`, which a delivery, heartbeat or timeout ends. Later pauses may be
  * twice as long, up to two minutes. That allowance shrinks by a second for every four of shorter pauses. */
 void upstream_note_pause(struct upstream *, int64_t now);

@@ -137,6 +137,16 @@ static enum verdict admit_traced_limits(struct incoming *d)
     return v == VERDICT_PASS ? admit_limits(d) : v;
 }
 
+/* Repeats the checks of size and quota for a message that a counter or a schedule has enlarged. */
+static enum verdict admit_enlarged(struct incoming *d)
+{
+    const struct stream_message *m = &d->entry->message;
+    if (d->hdr.len + d->data.len <= m->hdr.len + m->data.len)
+        return VERDICT_PASS;
+    enum verdict v = rule_record_size(d);
+    return v == VERDICT_PASS ? batch_check_first(d) : v;
+}
+
 /* A message that is committed without a sequence left for it would fail on every replica. */
 static enum verdict admit_sequence(struct incoming *d)
 {
@@ -185,9 +195,10 @@ static const struct rule {
     {admit_rollup, BOTH | APPLIED | HEADERS},
     /* Checked again, because a counter or schedule changes the headers; direct: rule_size */
     {rule_header_size, STAGED | HEADERS},
-    {admit_sequence, STAGED},          /* direct: the store checks it */
-    {admit_limits, STAGED},            /* direct: the store checks them */
-    {admit_last_id, STAGED | HEADERS}, /* direct: rule_expected_last_id */
+    {admit_enlarged, STAGED | HEADERS}, /* direct: rule_size, and the append reserves the quota */
+    {admit_sequence, STAGED},           /* direct: the store checks it */
+    {admit_limits, STAGED},             /* direct: the store checks them */
+    {admit_last_id, STAGED | HEADERS},  /* direct: rule_expected_last_id */
     {rule_counter, DIRECT},
     {rule_size, DIRECT},           /* again, for a counter's new body */
     {rule_server_room, DIRECT},    /* staged: admit_quota */

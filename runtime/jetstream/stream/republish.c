@@ -1,5 +1,6 @@
 /* A stream's subject transform for incoming messages, and the republishing of stored messages
  * (docs/spec/jetstream-semantics.md 11). */
+#include "jetstream/config/reserved.h"
 #include "jetstream/stream/stream_private.h"
 
 #include "base/time_text.h"
@@ -72,7 +73,8 @@ bool republish_to(struct stream *s, slice subject, int64_t now, slice *to)
     if (s->mappings.republish == NULL || !s->leads || !transform_matches(s->mappings.republish, subject))
         return false;
     *to = map(s, s->mappings.republish, subject, &s->copy_subject);
-    if (codec_subject_is_destination(*to)) {
+    /* delivery/api_guard.h withholds a copy for the API, and reports that as a problem. */
+    if (codec_subject_is_destination(*to) && !js_subject_is_internal(*to)) {
         assert(!s->options.asserts_effects || stream_has_effect(&s->config, EFFECT_PUBLISH, *to));
         return true;
     }

@@ -327,10 +327,11 @@ bool schedules_note(struct incoming *d)
     if (pattern.len > 0)
         return d->entry->copied || slice_starts(pattern, SLICE_LIT("@at ")) ||
                read_schedule(d->s, h, d->ts, d->ts, &due) != JS_OK || note_next(d, d->subject, due);
-    if (scheduler.len > 0)
-        return !js_time_read(header_value(h, HEADER_SCHEDULE_NEXT), &t) ||
-               note_next(d, scheduler, js_time_ns(t));
-    return !cancels_schedule(d) || note_next(d, d->subject, STORE_TIME_NONE);
+    if (scheduler.len > 0 && js_time_read(header_value(h, HEADER_SCHEDULE_NEXT), &t) &&
+        !note_next(d, scheduler, js_time_ns(t)))
+        return false;
+    return slice_eq(scheduler, d->subject) || !cancels_schedule(d) ||
+           note_next(d, d->subject, STORE_TIME_NONE);
 }
 
 bool schedule_fact_is_obsolete(void *stream, const struct fact *f)

@@ -214,8 +214,8 @@ void consumer_state_track_again(struct consumer_state *s, const struct consumer_
     }
 }
 
-/* The consumer sequence only tells a repeated ack from a wrong one. With ack policy all the floor's consumer
- * sequence may be that of a redelivery, and so lie above those of messages that are still pending. */
+/* The consumer sequence only tells a repeated ack from a wrong one. With ack policy all, older servers
+ * have raised the floor to a redelivery, so it may lie above those of messages that are still pending. */
 enum store_rc consumer_state_acked(struct consumer_state *s, const struct consumer_policy *p, uint64_t dseq,
                                    uint64_t sseq)
 {
@@ -233,6 +233,8 @@ enum store_rc consumer_state_acked(struct consumer_state *s, const struct consum
         forget(s, sseq, is_lowest);
         return STORE_OK;
     }
+    const uint64_t first_delivery = seqmap_get(&s->pending, sseq)->a; /* 0 in a version 1 file */
+    dseq = first_delivery > 0 ? first_delivery : dseq;
     raise_to(&s->floor.consumer, dseq < s->delivered.consumer ? dseq : s->delivered.consumer);
     s->floor.stream = sseq;
     seqmap_remove_upto(&s->pending, sseq);
@@ -240,6 +242,8 @@ enum store_rc consumer_state_acked(struct consumer_state *s, const struct consum
     remarks_end(&s->remarks, 1, sseq, &s->pending);
     if (s->waiting + s->held > 0)
         consumer_state_recount(s);
+    if (s->pending.count == 0)
+        s->floor = s->delivered;
     return STORE_OK;
 }
 

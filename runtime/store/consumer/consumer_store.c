@@ -391,7 +391,8 @@ static enum store_rc open_files(struct consumer_store *c, slice meta, char why[6
         meta_read(c->host.disk, c->dir, &sum, false, &c->keys, key_context(c, context, sizeof context), &m);
     if (meta.len > 0 && meta_lacks_only_document(fault, &m))
         fault = META_GOOD;
-    bool has_meta = fault == META_GOOD && m.json.len > 0;
+    bool is_damaged = meta.len > 0 && strcmp(m.file_sum, m.real_sum) != 0;
+    bool has_meta = fault == META_GOOD && m.json.len > 0 && !is_damaged;
     if (fault == META_GOOD || fault == META_MISSING || fault == META_SUM_MISSING) {
         slice json = has_meta ? buf_view(&m.json) : meta;
         c->key = m.key;

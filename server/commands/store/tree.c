@@ -367,7 +367,7 @@ static bool read_consumer(struct opened *o, const char *obs, const char *name, s
     struct store_keys keys = o->keys;
     int n = snprintf(context, sizeof context, "%.*s.%s", (int)stream.len, (const char *)stream.ptr, name);
     enum meta_fault fault =
-        meta_read(o->tree->disk, dir, &sum, false, &keys, slice_make(context, (size_t)n), &m);
+        meta_read(o->tree->disk, dir, &sum, true, &keys, slice_make(context, (size_t)n), &m);
     if (fault != META_GOOD) {
         fault_text(&m, fault, c->why);
     } else {

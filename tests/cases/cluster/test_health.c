@@ -1,5 +1,6 @@
 /* /healthz is 200 exactly while a server runs all that is assigned to it and counts toward its quorums. */
 #include "sim/cluster_rig.h"
+#include "sim/json_edit.h"
 #include "unit.h"
 
 #include <string.h>
@@ -32,6 +33,47 @@ static void a_busy_cluster_stays_healthy(void)
         rig_run(&rig, round % 10 * RIG_MS / 5);
         CU_ASSERT(is_well(round % 3));
     }
+    rig_close(&rig);
+}
+
+static void new_streams_leave_servers_healthy(void)
+{
+    open_with_stream();
+    struct sim_client *owner = rig_client(&rig, 0, false);
+    for (unsigned round = 0; round < 120; round++) {
+        const char *config =
+            text_of("{\"name\":\"N%u\",\"num_replicas\":%d}", round, round % 12 == 0 ? 1 : 3);
+        if (round % 4 == 0)
+            sim_client_send(owner, "PUB $JS.API.STREAM.CREATE.N%u _A.0 %zu\r\n%s\r\n", round, strlen(config),
+                            config);
+        CU_ASSERT(is_well(round % 3));
+    }
+    rig_close(&rig);
+}
+
+static void a_step_down_leaves_servers_healthy(void)
+{
+    open_with_stream();
+    rig_run(&rig, 6 * RIG_SECOND);
+    struct sim_client *owner = rig_client(&rig, 0, false);
+    for (unsigned round = 0; round < 120; round++) {
+        if (round % 20 == 0)
+            sim_client_send(owner, "PUB $JS.API.STREAM.LEADER.STEPDOWN.S _A.0 0\r\n\r\n");
+        CU_ASSERT(is_well(round % 3));
+    }
+    rig_close(&rig);
+}
+
+static void a_step_down_to_a_hung_server_ends_soon(void)
+{
+    open_with_stream();
+    CU_ASSERT_FATAL(rig_lead(&rig, 0) && rig_lead_meta(&rig, 0));
+    sim_server_stall(rig.servers[2], SIM_STALL_PROCESS);
+    (void)rig_request(&rig, 0, false, "$JS.API.STREAM.LEADER.STEPDOWN.S",
+                      "{\"placement\":{\"preferred\":\"s3\"}}", RIG_MS);
+    rig_run(&rig, 2 * RIG_SECOND);
+    CU_ASSERT(strstr(rig_request(&rig, 0, false, "s.0", "", 1200 * RIG_MS), "\"seq\":11") != NULL);
+    sim_server_stall(rig.servers[2], SIM_STALL_NONE);
     rig_close(&rig);
 }
 
@@ -165,6 +207,9 @@ static void requests_are_served_while_a_catch_up_removes_assets(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(a_busy_cluster_stays_healthy),
+    UNIT_TEST(new_streams_leave_servers_healthy),
+    UNIT_TEST(a_step_down_leaves_servers_healthy),
+    UNIT_TEST(a_step_down_to_a_hung_server_ends_soon),
     UNIT_TEST(a_removed_server_fails_until_it_is_admitted_again),
     UNIT_TEST(streams_of_a_missing_account_are_reported),
     UNIT_TEST(requests_are_served_while_a_catch_up_removes_assets),

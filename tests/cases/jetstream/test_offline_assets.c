@@ -5,6 +5,7 @@
 #include "sim/sim_disk.h"
 #include "sim/volume_snapshot.h"
 #include "store/files.h"
+#include "store/format/hash.h"
 #include "unit.h"
 
 #define API "$JS.API."
@@ -58,6 +59,112 @@ static void a_damaged_stream_is_offline(void)
     rig_start(&rig, 0);
     expect_offline();
     CU_ASSERT(says("STREAM.INFO.T", "", "10059") && creates("S", "\"subjects\":[\"s.>\"]", "\"messages\":3"));
+    rig_close(&rig);
+}
+
+#define CONSUMER_DIR RIG_STREAM_DIR "/obs/C"
+
+/* Writes a copy of meta.inf, with the first `from` replaced by `to`, under `name`. With a key it also writes
+ * the copy's checksum. */
+static void edit_document(struct disk *disk, const char *dir, const char *name, const char *from,
+                          const char *to, const struct hash_key *key)
+{
+    struct byte_buf old = {0};
+    char sum[16];
+    CU_ASSERT_EQUAL_FATAL(files_read(disk, text_of("%s/meta.inf", dir), 1 << 20, &old), STORE_OK);
+    const char *text = text_append(&old, "%s", ""), *at = strstr(text, from);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(at);
+    const slice edited = slice_str(text_of("%.*s%s%s", (int)(at - text), text, to, at + strlen(from)));
+    CU_ASSERT_EQUAL(files_write_plain(disk, text_of("%s/%s", dir, name), edited), STORE_OK);
+    if (key != NULL) {
+        hash_hex(key, edited, sum);
+        CU_ASSERT_EQUAL(files_write_plain(disk, text_of("%s/meta.sum", dir), slice_make(sum, 16)), STORE_OK);
+    }
+    buf_free(&old);
+}
+
+static void unknown_values_of_a_newer_release_are_kept(void)
+{
+    const struct {
+        const char *dir, *known, *unknown;
+        struct hash_key key;
+    } cases[] = {
+        {RIG_STREAM_DIR, "\"discard\":\"old\"", "\"discard\":\"later\"", hash_key_of(SLICE_LIT("S"))},
+        {RIG_STREAM_DIR, "\"storage\":\"file\"", "\"storage\":{\"on\":1}", hash_key_of(SLICE_LIT("S"))},
+        {CONSUMER_DIR, "\"explicit\"", "\"some\"", hash_key_consumer(SLICE_LIT("S"), SLICE_LIT("C"))}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        edit_document(fill("", "limits"), cases[i].dir, "meta.inf", cases[i].known, cases[i].unknown,
+                      &cases[i].key);
+        rig_start(&rig, 0);
+        CU_ASSERT(creates("S", "\"subjects\":[\"s.>\"],\"max_msgs\":1", "10194"));
+        CU_ASSERT(creates("S", "\"subjects\":[\"s.>\"]", "10194") && creates_consumer("is offline"));
+        CU_ASSERT(says("STREAM.UPDATE.S", "{\"name\":\"S\"}", "10194") &&
+                  says("STREAM.LIST", "", "invalid value") == (i < 2));
+        rig_stop(&rig, 0);
+        edit_document(volume_disk(rig.servers[0]), cases[i].dir, "meta.inf", cases[i].unknown, cases[i].known,
+                      &cases[i].key);
+        rig_start(&rig, 0);
+        CU_ASSERT(says("CONSUMER.INFO.S.C", "", "\"num_pending\":3"));
+        rig_close(&rig);
+    }
+}
+
+/* The Go server stages an update in meta.inf.new, and commits it by writing meta.sum. */
+static void a_staged_update_counts_if_it_has_the_checksum(void)
+{
+    const struct hash_key stream = hash_key_of(SLICE_LIT("S")),
+                          consumer = hash_key_consumer(SLICE_LIT("S"), SLICE_LIT("C"));
+    for (int committed = 0; committed < 2; committed++) {
+        struct disk *disk = fill("", "limits");
+        edit_document(disk, RIG_STREAM_DIR, "meta.inf.new", "\"max_msgs\":-1", "\"max_msgs\":9",
+                      committed ? &stream : NULL);
+        edit_document(disk, CONSUMER_DIR, "meta.inf.new", "\"max_deliver\":-1", "\"max_deliver\":9",
+                      committed ? &consumer : NULL);
+        if (!committed)
+            CU_ASSERT_EQUAL(files_write_plain(disk, RIG_STREAM_DIR "/meta.key.new", SLICE_LIT("x")),
+                            STORE_OK);
+        rig_start(&rig, 0);
+        struct disk_stat left;
+        CU_ASSERT(disk_stat(disk, RIG_STREAM_DIR "/meta.key.new", &left) < 0);
+        CU_ASSERT(says("STREAM.INFO.S", "", committed ? "\"max_msgs\":9" : "\"max_msgs\":-1"));
+        CU_ASSERT(says("CONSUMER.INFO.S.C", "", committed ? "\"max_deliver\":9" : "\"max_deliver\":-1"));
+        rig_close(&rig);
+    }
+}
+
+static void a_consumer_with_a_wrong_checksum_is_offline_until_it_is_created_again(void)
+{
+    for (int damages_sum = 0; damages_sum < 2; damages_sum++) {
+        struct disk *disk = fill("", "limits");
+        if (damages_sum) {
+            CU_ASSERT_EQUAL(files_write_plain(disk, CONSUMER_DIR "/meta.sum", SLICE_LIT("0123456789abcdef")),
+                            STORE_OK);
+        } else {
+            edit_document(disk, CONSUMER_DIR, "meta.inf", "\"max_waiting\":512", "\"max_waiting\":513", NULL);
+        }
+        rig_start(&rig, 0);
+        CU_ASSERT(says("CONSUMER.INFO.S.C", "", "10195") && creates_consumer("\"num_pending\":3"));
+        rig_stop(&rig, 0);
+        rig_start(&rig, 0);
+        CU_ASSERT(says("CONSUMER.INFO.S.C", "", "\"max_waiting\":512"));
+        rig_close(&rig);
+    }
+}
+
+/* The blocks have all that index.db has, so the store reads them instead. */
+static void an_index_of_a_newer_version_is_not_read(void)
+{
+    const struct hash_key key = hash_key_of(SLICE_LIT("S"));
+    struct byte_buf index = {0};
+    struct disk *disk = fill("", "limits");
+    CU_ASSERT_EQUAL_FATAL(files_read(disk, RIG_STREAM_DIR "/msgs/index.db", 1 << 20, &index), STORE_OK);
+    index.ptr[1]++; /* the version */
+    index.ptr[2]--; /* the number of messages, if the format were the same */
+    hash_sum(&key, slice_make(index.ptr, index.len - STORE_SUM_SIZE), index.ptr + index.len - STORE_SUM_SIZE);
+    CU_ASSERT_EQUAL(files_write_plain(disk, RIG_STREAM_DIR "/msgs/index.db", buf_view(&index)), STORE_OK);
+    buf_free(&index);
+    rig_start(&rig, 0);
+    CU_ASSERT(says("STREAM.INFO.S", "", "\"messages\":3") && rig_expect(&rig, 0, "s.0", "", "\"seq\":4"));
     rig_close(&rig);
 }
 
@@ -248,6 +355,10 @@ static void a_consumer_that_cannot_count_again_reports_no_counts(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(a_damaged_stream_is_offline),
+    UNIT_TEST(unknown_values_of_a_newer_release_are_kept),
+    UNIT_TEST(a_staged_update_counts_if_it_has_the_checksum),
+    UNIT_TEST(a_consumer_with_a_wrong_checksum_is_offline_until_it_is_created_again),
+    UNIT_TEST(an_index_of_a_newer_version_is_not_read),
     UNIT_TEST(an_unreadable_stream_is_offline),
     UNIT_TEST(a_missing_stream_is_offline_until_it_is_deleted),
     UNIT_TEST(a_missing_consumer_is_offline),

@@ -115,7 +115,7 @@ static const char *catch_up(struct work *w)
     const char *flags = "feature_flags { js_api_reply_v2: true }", *sources = "";
     unsigned count = 1 + (unsigned)rng_below(&w->rng, SOURCES_MAX), each = 20 * w->rate / count;
     bool is_burst = rng_chance(&w->rng, 0.5); /* The backlog comes after a time with little traffic. */
-    start_hub(w, "\"$JS.S.*\", \"$JSC.R.site.*.*.*.*\", \"_I.>\"",
+    start_hub(w, "\"$JS.S.*\", \"$JSC.R.hub.*.*.*.*\", \"_I.>\"",
               "\"$JS.site.API.CONSUMER.CREATE.*\", \"$JS.site.API.INFO\", \"$JS.FC.>\"", flags);
     start_site(w, true, flags);
     for (unsigned i = 0; i < count; i++) {

@@ -1,4 +1,5 @@
 /* A leader: proposals, commits, heartbeats, catch ups that it gives, stepping down. */
+#include "raft/wire.h"
 #include "unit.h"
 #include "unit/raft/raft_probe.h"
 
@@ -276,6 +277,34 @@ static void who_is_too_far_behind_gets_the_snapshot_first(void)
     probe_free(p);
 }
 
+/* Passes the 24 bytes with which follower C requests a snapshot beyond `index`. */
+static void request_snapshot(struct probe *p, uint8_t term, uint8_t index)
+{
+    const uint8_t bytes[24] = {term, [8] = index, [16] = 'C', 'C', 'C', 'C', 'C', 'C', 'C', 'C'};
+    struct raft_wire_entries unused = {0};
+    struct raft_msg m;
+    CU_ASSERT_FATAL(raft_wire_decode(p->appends, slice_make(bytes, sizeof bytes), &unused, &m));
+    probe_step(p,
+               (struct raft_event){
+                   .type = RAFT_EV_MESSAGE, .msg = &m, .to = p->appends, .reply = {.place = RAFT_TO_REPLY}});
+}
+
+static void a_paused_follower_gets_a_newer_snapshot(void)
+{
+    struct probe *p = leader();
+    probe_propose(p, 10);
+    probe_commit_all(p);
+    probe_step(p, (struct raft_event){.type = RAFT_EV_SNAPSHOT_SAVED, .index = 5, .bytes = 10});
+    request_snapshot(p, 3, 4);
+    const struct raft_effect *f = probe_find(p, RAFT_DO_SEND_SNAPSHOT);
+    CU_ASSERT(f != NULL && f->msg.append.pindex == 5 && probe_find(p, RAFT_DO_SEND_LOG) == NULL);
+    request_snapshot(p, 3, 5);
+    CU_ASSERT_EQUAL(p->count, 0);
+    request_snapshot(p, 2, 4);
+    CU_ASSERT_EQUAL(p->count, 0);
+    probe_free(p);
+}
+
 /* covers: RF-101 RF-156 */
 static void a_damaged_entry_is_fetched_again(void)
 {
@@ -461,6 +490,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(each_may_follow),
     UNIT_TEST(stopping_hands_over_and_campaigns_no_more),
     UNIT_TEST(lost_peers_are_seen),
+    UNIT_TEST(a_paused_follower_gets_a_newer_snapshot),
     UNIT_TEST(a_leader_that_is_overrun_steps_down),
 };
 

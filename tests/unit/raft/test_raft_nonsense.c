@@ -232,7 +232,7 @@ static void answer_of(struct probe *p, raft_id who)
     struct raft_status s = probe_status(p);
     struct raft_msg m = {
         .type = RAFT_MSG_APPEND_RESPONSE,
-        .append_response = {raft_term_at(p->r, s.pindex), s.pindex, who, true, false, false}};
+        .append_response = {raft_term_at(p->r, s.pindex), s.pindex, who, true, false, false, false}};
     hear(p, p->appends, PROBE_NOBODY, m);
 }
 
@@ -297,7 +297,7 @@ static void a_full_group_takes_nobody(void)
     }
     for (unsigned i = 1; i < RAFT_PEERS_MAX; i++) {
         struct raft_msg m = {.type = RAFT_MSG_APPEND_RESPONSE,
-                             .append_response = {1, 1, ids[i], true, false, false}};
+                             .append_response = {1, 1, ids[i], true, false, false, false}};
         raft_step(r, &(struct raft_event){.type = RAFT_EV_MESSAGE, .now = now, .to = inbox, .msg = &m}, &u);
     }
     for (uint64_t op = 1; op < 20; op++)
@@ -306,7 +306,7 @@ static void a_full_group_takes_nobody(void)
     CU_ASSERT_FATAL(s.role == RAFT_LEADER && s.commit == 1);
     for (int i = 0; i < 10; i++) {
         struct raft_msg m = {.type = RAFT_MSG_APPEND_RESPONSE,
-                             .append_response = {1, 1, probe_id('Z'), true, false, false}};
+                             .append_response = {1, 1, probe_id('Z'), true, false, false, false}};
         raft_step(r, &(struct raft_event){.type = RAFT_EV_MESSAGE, .now = now, .to = inbox, .msg = &m}, &u);
     }
     raft_get_status(r, &s);
@@ -426,7 +426,9 @@ static void draw_message(struct drawn *d, struct sched *s, const struct raft *r,
                                                              anybody(s),
                                                              sched_below(s, 2) == 0,
                                                              false,
+                                                             false,
                                                              false};
+        d->m.append_response.wants_snapshot = index % 8 == 7;
         d->m.append_response.receipt = !d->m.append_response.success && sched_below(s, 3) == 0;
         break;
     default:

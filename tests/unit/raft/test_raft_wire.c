@@ -160,17 +160,17 @@ static void wrong_lengths_are_refused(void)
 {
     static const struct {
         enum raft_place place;
-        size_t good[2];
-    } cases[] = {{RAFT_TO_VOTE, {32, 32}},
-                 {RAFT_TO_REPLY, {17, 25}},
-                 {RAFT_TO_PROGRESS, {17, 25}},
-                 {RAFT_TO_REMOVE, {8, 8}}};
+        size_t good[3];
+    } cases[] = {{RAFT_TO_VOTE, {32, 32, 32}},
+                 {RAFT_TO_REPLY, {17, 24, 25}},
+                 {RAFT_TO_PROGRESS, {17, 24, 25}},
+                 {RAFT_TO_REMOVE, {8, 8, 8}}};
     uint8_t bytes[64] = {0};
     struct raft_wire_entries v = {0};
     struct raft_msg m;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         for (size_t len = 0; len < sizeof bytes; len++) {
-            bool good = len == cases[i].good[0] || len == cases[i].good[1];
+            bool good = len == cases[i].good[0] || len == cases[i].good[1] || len == cases[i].good[2];
             struct raft_addr to = {.place = cases[i].place};
             CU_ASSERT_EQUAL(raft_wire_decode(to, slice_make(bytes, len), &v, &m), good);
         }

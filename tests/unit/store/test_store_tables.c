@@ -100,15 +100,16 @@ static void test_entries(void)
     say(t, 5, "out", NONE, "b", 150); /* what b has made, with b's next time */
     holds(t, "b", 2, 150);
     holds(t, "out", 0, 0);
-    say(t, 6, "a", NONE, "c", 170); /* made by c on a subject with a schedule, which stays */
-    holds(t, "a", 4, 90);
-    holds(t, "c", 3, 170);
-    say(t, 7, "a", NONE, NULL, NONE); /* a plain message ends it */
+    say(t, 6, "a", NONE, "c", 170); /* made by c on a subject with a schedule, which ends */
     holds(t, "a", 0, 0);
-    say(t, 8, "out", NONE, "c", 0); /* purge */
+    holds(t, "c", 3, 170);
+    say(t, 7, "a", 90, NULL, NONE);
+    say(t, 8, "a", NONE, NULL, NONE); /* a plain message ends it */
+    holds(t, "a", 0, 0);
+    say(t, 9, "out", NONE, "c", 0); /* purge */
     holds(t, "c", 0, 0);
-    say(t, 9, "out", NONE, "nobody", 0);
-    say(t, 10, "out", NONE, "nobody", 99);
+    say(t, 10, "out", NONE, "nobody", 0);
+    say(t, 11, "out", NONE, "nobody", 99);
     CU_ASSERT_EQUAL(schedule_table_count(t), 1);
     schedule_table_removed(t, SLICE_LIT("b"), 2);
     holds(t, "b", 0, 0);

@@ -151,7 +151,7 @@ struct stream *hosted_engine_new(struct hosted_stream *h, const struct stream_co
                                .account = h->account->name,
                                .account_hash = slice_make(hash, sizeof hash),
                                .asserts_effects = node->options.env->one_thread,
-                               .ack_v2 = node->options.ack_v2,
+                               .ack_v2 = atomic_load(&node->features).ack_v2,
                                .max_payload = atomic_load(&node->max_payload),
                                .memory = node->options.env->memory,
                                .max_pending = node->options.max_pending,

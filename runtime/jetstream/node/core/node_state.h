@@ -99,6 +99,7 @@ struct js_node {
     _Atomic int64_t batch_timeout_ns, max_ha_assets, meta_entries, meta_bytes;
     _Atomic enum js_stale_reads stale_reads;
     atomic_bool acks_written;
+    _Atomic struct js_features features;
     _Atomic uint64_t max_queued_messages, max_queued_bytes;
     atomic_bool queues_give_way_to_all;
 

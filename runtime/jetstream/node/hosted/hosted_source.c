@@ -106,6 +106,8 @@ void hosted_source_reload(struct hosted_stream *h)
 {
     JS_ASSERT_OWNER(h->shard);
     struct hosted_source *s = h->source;
+    if (s != NULL && s->engine != NULL)
+        sourcing_scope_replies(s->engine, atomic_load(&h->shard->node->features).api_reply_v2);
     for (size_t i = 0; s != NULL && i < s->sub_count; i++) {
         /* The source then receives nothing, and requests a new consumer. */
         if (!internal_sub_follow(&s->box, h->account, s->subs[i]))
@@ -234,7 +236,7 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
                                        .at_once = h->just_created || stream_created(h->engine) >
                                                                          stream_wall(h->engine, now) - YOUNG,
                                        .are_added = stream_gained_sources(h->engine),
-                                       .scoped_replies = h->shard->node->options.api_reply_v2,
+                                       .scoped_replies = atomic_load(&h->shard->node->features).api_reply_v2,
                                        .sink = {.ctx = s,
                                                 .send = send_message,
                                                 .subscribe = subscribe,

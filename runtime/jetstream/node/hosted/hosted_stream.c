@@ -163,6 +163,7 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
     free(h->subs.subjects);
     h->subs.subjects = subs;
     h->subs.count = count;
+    atomic_store(&h->ingest.is_silent, c->no_ack);
     atomic_store(&h->ingest.accepts, leads);
     if (!leads)
         js_unsubscribe(&h->box, h->account, &h->subs.copied, 1);
@@ -213,6 +214,7 @@ void hosted_stream_reload(struct hosted_stream *h)
     if (h->engine != NULL) {
         stream_limit_batches(h->engine, hosted_batch_limits(h->shard->node));
         stream_limit_payload(h->engine, atomic_load(&h->shard->node->max_payload));
+        stream_set_ack_v2(h->engine, atomic_load(&h->shard->node->features).ack_v2);
     }
     for (size_t i = 0; i < h->subs.count; i++) {
         if (h->subs.subjects[i] != NULL && !internal_sub_follow(&h->box, h->account, h->subs.subjects[i]))

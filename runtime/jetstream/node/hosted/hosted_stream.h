@@ -62,6 +62,7 @@ struct hosted_ingest {
     struct delivery_service service;       /* the subscriber for the stream's subjects */
     struct sub *enqueue_sub;               /* `service` queues through it; it is in no sublist */
     atomic_bool accepts;                   /* The stream leads, or hands over. */
+    atomic_bool is_silent;                 /* The stream has no_ack, so a refusal gets no reply. */
     _Atomic size_t waiting, waiting_bytes; /* the publishes in the stream's `box` */
     /* The time at which a publish last left the queue, or entered it while it was empty. */
     _Atomic int64_t moved_at;

@@ -31,13 +31,14 @@ static void refuse(struct hosted_stream *h, struct delivery *d, const struct mes
     struct origin own = {.from = FROM_INTERNAL};
     const struct stream_message answer = stream_overload_reply(slice_str(h->name), text);
     struct message out = {.subject = m->reply, .hdr = answer.hdr, .data = answer.data};
-    atomic_fetch_add_explicit(m->reply.len == 0 ? &h->ingest.dropped : &h->ingest.refused, 1,
-                              memory_order_relaxed);
+    const bool replies =
+        m->reply.len > 0 && !atomic_load_explicit(&h->ingest.is_silent, memory_order_relaxed);
+    atomic_fetch_add_explicit(replies ? &h->ingest.refused : &h->ingest.dropped, 1, memory_order_relaxed);
     log_limited_key(
         h->shard->node->options.log, LOG_WRN, slice_str(h->name),
         "Dropping messages due to excessive stream ingest rate on '%.*s' > '%s': IPQ %s limit reached",
         LOG_SLICE(h->account->name), h->name, too_many ? "len" : "size");
-    if (m->reply.len == 0)
+    if (!replies)
         return;
     message_sizes(&out, &sizes);
     struct msg_trace *trace = msg_trace_pause(d);

@@ -266,6 +266,8 @@ static bool catalog_restored_consumer(struct catalog_stream *m, struct found_con
     struct js_failure f = {0};
     bool ok = (slice_eq(c->name, dir_name) && dir_name.len <= sizeof c->own_name) ||
               js_fail(&f, JS_ERR_CONSUMER_DURABLE_NAME_NOT_MATCH_SUBJECT);
+    if (ok && c->offline[0] != 0) /* It would run without the settings that this release does not know. */
+        ok = js_fail_text(&f, JS_ERR_CONSUMER_OFFLINE_REASON, "%s", c->offline);
     fit_replicas(&c->config, &m->config);
     detach_mirror_or_source(&c->config);
     if (ok && !consumer_config_copy(&known, &c->config))

@@ -333,6 +333,13 @@ const char *replica_health_error(const struct replica *r, char text[JS_HEALTH_TE
                            : group_member_health_error(&r->member, text);
 }
 
+void replica_reload(struct replica *r)
+{
+    const struct js_features now = atomic_load(&r->member.node->features);
+    if (r->engine != NULL)
+        stream_group_set_formats(r->engine, now.snapshots_sources, now.no_ranges);
+}
+
 bool replica_is_broken(const struct replica *r)
 {
     struct stream_group_status s;
@@ -387,8 +394,8 @@ static void make_engine(struct replica *r, slice sync)
                                      .link = replica_link(r),
                                      .sync = sync,
                                      .decides = true,
-                                     .snapshots_sources = n->options.clustering.snapshots_sources,
-                                     .one_by_one = n->options.clustering.no_ranges,
+                                     .snapshots_sources = atomic_load(&n->features).snapshots_sources,
+                                     .one_by_one = atomic_load(&n->features).no_ranges,
                                      .outstanding = &n->member.catchups};
     char self[sizeof(raft_id) + 1];
     raft_id_text(js_cluster_self(n->cluster), self);

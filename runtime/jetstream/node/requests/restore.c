@@ -305,7 +305,7 @@ static void abort_restore(struct js_restore *r, const char *what, bool silent)
 
 static void on_stall(void *ctx)
 {
-    abort_restore(ctx, "is stalled", true);
+    abort_restore(ctx, "is stalled", false);
 }
 
 static void arm_stall_timer(struct js_restore *r)

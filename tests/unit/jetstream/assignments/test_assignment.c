@@ -355,6 +355,10 @@ static void what_we_do_not_know_is_unsupported(void)
         {"{\"name\":\"S\",\"metadata\":{\"_nats.req.level\":\"x\"}}",
          "unsupported - required API level: x, current API level: 5"},
         {"{\"name\":\"S\",\"teleport\":true}", "unsupported - config error: unknown field \"teleport\""},
+        {"{\"discard\":\"later\",\"name\":\"S\",\"storage\":\"tape\"}",
+         "unsupported - config error: invalid value \"later\" for field \"discard\""},
+        {"{\"name\":\"S\",\"max_msgs\":[1]}",
+         "unsupported - config error: invalid value for field \"max_msgs\""},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         char json[512];
@@ -371,7 +375,7 @@ static void what_we_do_not_know_is_unsupported(void)
         free(out.ptr);
         stream_assignment_free(a);
     }
-    CU_ASSERT_PTR_NULL(read_stream("{\"stream\":{\"name\":\"S\",\"max_msgs\":\"many\"}}"));
+    CU_ASSERT_PTR_NULL(read_stream("{\"stream\":{\"name\":7}}"));
     CU_ASSERT_PTR_NULL(read_stream("{\"stream\":null}"));
     CU_ASSERT_PTR_NULL(read_stream("{}"));
     CU_ASSERT_PTR_NULL(read_stream(""));

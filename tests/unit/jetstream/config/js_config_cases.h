@@ -243,7 +243,7 @@ static const struct js_case js_consumer_cases[] = {
      10219, "flow control ack policy requires flow control"},
     {"{'stream_name':'O','pedantic':true,'config':{'name':'c','deliver_subject':'d','ack_policy':'flow_"
      "control','flow_control':true}}",
-     10052, "flow control ack policy heartbeat needs to be 1s"},
+     10052, "flow control ack policy heartbeat needs to be between 1s and 1m0s"},
     {"{'stream_name':'O','config':{'name':'c','num_replicas':-1}}", 10133,
      "replicas count cannot be negative"},
     {"{'stream_name':'O','config':{'name':'c','ack_policy':'explicit','backoff':[1,-1]}}", 10184,

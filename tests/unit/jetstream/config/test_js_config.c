@@ -151,8 +151,6 @@ static void test_consumers(void)
         const struct consumer_rules rules = {
             .account = JS_ACCOUNT_UNLIMITED, .pedantic = r.pedantic, .stream = find(NULL, r.stream_name)};
         bool ok = consumer_config_check(&config, &rules, &failure);
-        if (ok)
-            consumer_config_default_threshold(&config);
         compare(c, ok, &consumer_config_table, &config);
         consumer_config_free(&config);
         js_document_free(&table, &r);
@@ -206,7 +204,6 @@ static void test_consumer_updates(void)
         make_consumer(u->old, &old);
         make_consumer(u->next, &next);
         bool ok = consumer_config_check_update(&old, &next, false, &failure);
-        consumer_config_default_threshold(&next);
         compare(&c, ok, &consumer_config_table, &next);
         consumer_config_free(&old);
         consumer_config_free(&next);

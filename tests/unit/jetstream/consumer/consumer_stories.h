@@ -163,7 +163,7 @@ static const struct story pushes[] = {
      "sub push\n" BIG10 BIG10 BIG10 "wait 2800\nflow\nwait 400\nflow Nats-Last-Stream: 5\ninfo"},
     {"flow control acks", "", "",
      "{\"durable_name\":\"c\",\"ack_policy\":\"flow_control\",\"deliver_subject\":\"push\",\"idle_"
-     "heartbeat\":4000000000,\"flow_control\":true,\"max_ack_pending\":3}",
+     "heartbeat\":1000000000,\"flow_control\":true,\"max_ack_pending\":3}",
      "sub push\n" SIX "info\nflow Nats-Last-Consumer: 2|Nats-Last-Stream: 2\ninfo\n"
      "flow Nats-Last-Consumer: 4|Nats-Last-Stream: 4\ninfo\nwait 5200\ninfo"},
     {"heartbeat", "", "", OPEN ",\"deliver_subject\":\"push\",\"idle_heartbeat\":2000000000}",

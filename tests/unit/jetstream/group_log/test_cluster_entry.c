@@ -123,7 +123,7 @@ static void entries_that_are_cut_off_are_refused(void)
     const struct entry_message m = {
         .lseq = 7, .ts = 1, .subject = SLICE_LIT("a"), .reply = SLICE_LIT("r"), .data = SLICE_LIT("data")};
     const struct entry_batch batch = {SLICE_LIT("id"), 300};
-    const struct entry_delivery d = {300, 300, 300, 300};
+    const struct entry_delivery d = {300, 300, 300, 300, false};
     size_t ends[8], n = 0;
     entry_put_message(&b, &m, NULL, false);
     ends[n++] = b.len - 1; /* the flags may be missing */
@@ -227,9 +227,48 @@ static void states_of_all_versions_are_read(void)
     CU_ASSERT(!state_is("", 0, 0, 0, 0));
 }
 
+/* Returns what entry_read says to the entry with one more byte. */
+static enum entry_rc read_with(struct byte_buf *entry, uint8_t trailer, struct entry *e)
+{
+    struct entry_scratch room = {0};
+    buf_u8(entry, trailer);
+    enum entry_rc rc = entry_read(buf_view(entry), &room, e);
+    entry->len--;
+    entry_scratch_free(&room);
+    return rc;
+}
+
+static void extensions_of_a_newer_server_are_refused(void)
+{
+    struct byte_buf entries[4] = {0}, purge = {0};
+    struct entry e;
+    entry_put_acked(&entries[0], 3, 7);
+    entry_put_delivered(&entries[1],
+                        &(struct entry_delivery){.consumer = 3, .stream = 7, .count = 1, .ts = 5});
+    entry_put_skip(&entries[2], 7);
+    entry_put_message(&entries[3], &(struct entry_message){.subject = SLICE_LIT("a")}, NULL, false);
+    CU_ASSERT(read_with(&entries[0], 1, &e) == ENTRY_OK && e.delivery.is_single && e.delivery.stream == 7);
+    CU_ASSERT(read_with(&entries[0], 0, &e) == ENTRY_OK && !e.delivery.is_single);
+    for (size_t i = 0; i < 4; i++) {
+        CU_ASSERT_EQUAL(read_with(&entries[i], 0, &e), ENTRY_OK);
+        CU_ASSERT_EQUAL(read_with(&entries[i], 2, &e), ENTRY_BAD);
+    }
+    entries[3].len--; /* The next byte takes the place of the flags. */
+    CU_ASSERT(read_with(&entries[3], 1, &e) == ENTRY_OK && e.message.sourced);
+    CU_ASSERT_EQUAL(read_with(&entries[3], 3, &e), ENTRY_BAD);
+    buf_slice(&purge, SLICE_LIT("\x05{\"last_seq\":9,\"request\":{\"older_than\":5}}"));
+    CU_ASSERT_EQUAL(read_with(&purge, '\n', &e), ENTRY_BAD);
+    buf_free(&purge);
+    for (size_t i = 0; i < 4; i++)
+        buf_free(&entries[i]);
+}
+
 static const struct unit_test tests[] = {
-    UNIT_TEST(what_a_cluster_has_said_comes_back), UNIT_TEST(entries_that_are_cut_off_are_refused),
-    UNIT_TEST(long_headers_are_not_cut),           UNIT_TEST(texts_are_escaped_as_go_does),
+    UNIT_TEST(extensions_of_a_newer_server_are_refused),
+    UNIT_TEST(what_a_cluster_has_said_comes_back),
+    UNIT_TEST(entries_that_are_cut_off_are_refused),
+    UNIT_TEST(long_headers_are_not_cut),
+    UNIT_TEST(texts_are_escaped_as_go_does),
     UNIT_TEST(states_of_all_versions_are_read),
 };
 

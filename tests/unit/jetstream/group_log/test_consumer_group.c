@@ -117,10 +117,12 @@ static bool notes_requests(void *ctx)
     return !with_older;
 }
 
+static enum consumer_ack ack_policy = CONSUMER_ACK_EXPLICIT;
+
 static void open_replica(struct replica *r)
 {
     char why[64];
-    const struct consumer_store_options o = {.policy = {.ack = CONSUMER_ACK_EXPLICIT}};
+    const struct consumer_store_options o = {.policy = {.ack = ack_policy}};
     CU_ASSERT_EQUAL_FATAL(consumer_store_open(&o, &r->state, why), STORE_OK);
     static const struct consumer_stream one_clock = {.wall_offset = 0};
     const struct consumer_group_options g = {.sink = {r, propose, applied, snapshot, step_down, trouble, wake,
@@ -409,13 +411,40 @@ static void test_stopped_group_has_no_deadline(void)
     stop(&w);
 }
 
+/* A Go leader has delivered three messages, of which the last then leaves the stream. */
+static void test_single_ack_keeps_earlier_messages(void)
+{
+    static const enum consumer_ack policies[] = {CONSUMER_ACK_ALL, CONSUMER_ACK_FLOW_CONTROL,
+                                                 CONSUMER_ACK_EXPLICIT};
+    static struct world w;
+    const struct raft_entry entries[] = {{RAFT_NORMAL, SLICE_LIT("\x07\x01\x01\x01\x02")},
+                                         {RAFT_NORMAL, SLICE_LIT("\x07\x02\x02\x01\x02")},
+                                         {RAFT_NORMAL, SLICE_LIT("\x07\x03\x03\x01\x02")},
+                                         {RAFT_NORMAL, SLICE_LIT("\x08\x03\x03\x01")}};
+    for (size_t i = 0; i < 3; i++) {
+        ack_policy = policies[i];
+        start(&w, PULL);
+        for (size_t r = 0; r < REPLICAS; r++)
+            consumer_group_committed(w.replicas[r].group, w.index + 1, entries, 4);
+        turns(&w);
+        const struct consumer_state *s = consumer_store_state(w.replicas[1].state);
+        CU_ASSERT(s->pending.count == 2 && seqmap_get(&s->pending, 3) == NULL && s->floor.stream == 0);
+        stop(&w);
+    }
+}
+
 UNIT_ENTRY(argc, argv)
 {
     static const struct unit_test tests[] = {
-        UNIT_TEST(test_waits_for_the_log), UNIT_TEST(test_next_leader),
-        UNIT_TEST(test_older_members),     UNIT_TEST(test_lost_lead),
-        UNIT_TEST(test_snapshot),          UNIT_TEST(test_unable),
-        UNIT_TEST(test_many_entries),      UNIT_TEST(test_stopped_group_has_no_deadline),
+        UNIT_TEST(test_single_ack_keeps_earlier_messages),
+        UNIT_TEST(test_waits_for_the_log),
+        UNIT_TEST(test_next_leader),
+        UNIT_TEST(test_older_members),
+        UNIT_TEST(test_lost_lead),
+        UNIT_TEST(test_snapshot),
+        UNIT_TEST(test_unable),
+        UNIT_TEST(test_many_entries),
+        UNIT_TEST(test_stopped_group_has_no_deadline),
     };
     return unit_run("consumer_group", tests, sizeof(tests) / sizeof(tests[0]), argc, argv);
 }

@@ -1,0 +1,12 @@
+/* in_sync.h: tells a member that is between two leaders from one that has lost its leader or lags.
+ * It is called on the engine's thread. */
+#ifndef RAFT_IN_SYNC_H
+#define RAFT_IN_SYNC_H
+
+#include "raft/raft.h"
+
+/* Returns the last time at which the member's log matched a leader's live append, or at which it handed its
+ * leadership over. Returns 0 if neither has happened since it started. */
+int64_t raft_in_sync_at(const struct raft *);
+
+#endif
