@@ -5,6 +5,7 @@
 #include "server/config/options_gateway_private.h"
 #include "server/config/options_leafnodes_private.h"
 #include "server/config/options_listener_private.h"
+#include "jetstream/config/reserved.h"
 #include <midge/duration.h>
 #include <midge/nkeys.h>
 #include <midge/subject.h>
@@ -88,6 +89,8 @@ static const char *check_domain(const struct options *o)
     for (size_t i = 0; i < domain.len; i++)
         if (strchr(".*>", domain.ptr[i]) != NULL)
             return "invalid domain name: may not contain ., * or >";
+    if (js_token_is_reserved(domain))
+        return keep(arena_printf(o->arena, "invalid domain name: \"%.*s\" is reserved", LOG_SLICE(domain)));
     return NULL;
 }
 
@@ -194,8 +197,8 @@ static const char *check_default_domains(const struct options *o)
         if (slice_eq(p->key, system))
             wrong = keep(arena_printf(o->arena, "system account \"%.*s\" can not be in default_js_domain",
                                       LOG_SLICE(p->key)));
-        else if (p->value.len > 0 &&
-                 (!codec_subject_is_subscription(api) || memchr(p->value.ptr, ' ', p->value.len) != NULL))
+        else if (p->value.len > 0 && (!codec_subject_is_subscription(api) || js_token_is_reserved(p->value) ||
+                                      memchr(p->value.ptr, ' ', p->value.len) != NULL))
             wrong = keep(arena_printf(
                 o->arena, "default_js_domain contains account \"%.*s\" with invalid domain name \"%.*s\"",
                 LOG_SLICE(p->key), LOG_SLICE(p->value)));
