@@ -51,7 +51,7 @@ set(MIDGE_SOAK_TESTS
     "test_(consumer_go|config_parity|monitor_parity|raft_interop|raft_process)" "test_full_size_formats"
     "differential_(client_lines|json_texts|permissions)"
     "client_js_(faults|faults_large|replace|rolling|http_senders|monitoring|dashboard|console_(full|cluster|firefox)|system_replies|oidc_jose_long|oidc_rules_long)" "client_browser"
-    "client_tier_(garage|archive|subjects|cluster_.*)"
+    "client_tier_(garage|archive|subjects|cluster_.*)" "memory_floods"
     "deb" "dist" "image" "install_from_git" "portable" "codec_alone" "readme_builds")
 
 # Tests of the gate that get the pinned Go server.

@@ -31,6 +31,8 @@ if(NOT MIDGE_SANITIZE)
     endforeach()
     midge_quick(recipes)
     midge_add_test(memory_limits tests/programs/test_memory_limits.py ${CMAKE_BINARY_DIR}) # A sanitizer maps terabytes.
+    midge_add_test(memory_floods tests/programs/test_memory_floods.py ${CMAKE_BINARY_DIR})
+    set_tests_properties(memory_floods PROPERTIES TIMEOUT 2400)
     midge_add_test(codec_reference tools/codec_reference.py check)
     midge_add_test(dist tests/programs/test_dist.sh ${CMAKE_BINARY_DIR})
     set_tests_properties(dist PROPERTIES TIMEOUT 900)
