@@ -506,6 +506,13 @@ groups:
           description: "Find the worker that does not acknowledge."
 
       - alert: MidgeConsumerStalled
+        expr: max by (job, cluster, account_name, stream_name, consumer_name) (gnatsd_problem_item{problem="message_withheld"}) > 0
+        labels: {severity: warning, problem: message_withheld}
+        annotations:
+          summary: "Consumer {{ $labels.stream_name }} > {{ or $labels.consumer_name `(and more)` }} has a message that its readers may not get."
+          description: "Remove the entry, add a reader without it, or give the consumer a filter that leaves those subjects out."
+
+      - alert: MidgeConsumerStalled
         expr: max by (job, cluster, account_name, stream_name, consumer_name) (gnatsd_problem_item{problem="consumer_stalled"}) > 0
         for: 15m
         labels: {severity: warning, problem: consumer_stalled}

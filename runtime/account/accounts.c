@@ -109,7 +109,8 @@ static size_t bytes_needed(const struct accounts_config *cfg)
 {
     size_t n = cfg->user.len + cfg->password.len + cfg->token.len + 64; /* and the hidden user */
     for (size_t i = 0; i < cfg->user_count; i++)
-        n += cfg->users[i].user.len + cfg->users[i].nkey.len + cfg->users[i].password.len;
+        n += cfg->users[i].user.len + cfg->users[i].nkey.len + cfg->users[i].password.len +
+             cfg->users[i].second_password.len;
     return n;
 }
 
@@ -400,6 +401,7 @@ static bool add_user(struct builder *b, const struct user_config *uc)
     u->is_nkey = uc->nkey.len > 0;
     u->name = keep(t, u->is_nkey ? uc->nkey : uc->user);
     u->password = keep(t, uc->password);
+    u->second_password = keep(t, uc->second_password);
     u->bcrypt = accounts_is_bcrypt(u->password);
     u->proxy_required = uc->proxy_required;
     u->rate = uc->rate;
@@ -421,7 +423,8 @@ static bool add_user(struct builder *b, const struct user_config *uc)
             return false;
     }
     t->nkey_count += u->is_nkey;
-    t->plaintext = t->plaintext || (!u->is_nkey && !u->bcrypt && !u->cert_only);
+    t->plaintext = t->plaintext || (!u->is_nkey && !u->bcrypt && !u->cert_only) ||
+                   (u->second_password.len > 0 && !accounts_is_bcrypt(u->second_password));
     t->user_count++;
     return true;
 }

@@ -65,6 +65,7 @@ struct user_config {
     slice user;                                   /* either this ... */
     slice nkey;                                   /* ... or this */
     slice password;                               /* plain or bcrypt */
+    slice second_password;                        /* also accepted, unless it is empty */
     slice account;                                /* a configured one; empty: $G */
     const struct permissions_config *permissions; /* NULL: everything allowed. Equal pointers are shared */
     unsigned connection_types;                    /* ACCOUNT_CONN_*; 0: all */
@@ -115,7 +116,7 @@ struct accounts_config {
 
 struct user {
     slice name; /* of the user, or the public nkey */
-    slice password;
+    slice password, second_password;
     bool is_nkey;
     bool bcrypt;               /* the password is a hash */
     unsigned connection_types; /* not 0: all are spelled out */

@@ -116,22 +116,29 @@ static bool same_bytes(slice a, slice b)
     return differ == 0;
 }
 
-/* Accepts as AUTH_OK stands in `a` already if the password is right: at once, or by a job. */
-static enum auth_verdict check_password(struct auth *a, slice configured, slice given, struct epoch_reader *r)
+/* Keeps the AUTH_OK in `a` if the client has given one of the passwords: at once, or by a job. An empty
+ * `second` does not count. */
+static enum auth_verdict check_passwords(struct auth *a, slice first, slice second, slice given,
+                                         struct epoch_reader *r)
 {
+    const slice configured[] = {first, second};
     if (a->verdict != AUTH_OK)
         return a->verdict;
-    bool bcrypt = accounts_is_bcrypt(configured);
-    a->has_secret = configured.len > 0;
-    if (!bcrypt && same_bytes(configured, given))
-        return AUTH_OK;
-    if (!bcrypt || configured.len >= AUTH_HASH_MAX) {
+    a->has_secret = first.len > 0;
+    memset(a->hash, 0, sizeof a->hash);
+    for (size_t i = 0; i < (second.len > 0 ? 2 : 1); i++) {
+        const bool bcrypt = accounts_is_bcrypt(configured[i]);
+        a->is_second = i == 1;
+        if (!bcrypt && same_bytes(configured[i], given))
+            return AUTH_OK;
+        if (bcrypt && configured[i].len < AUTH_HASH_MAX)
+            memcpy(a->hash[i], configured[i].ptr, configured[i].len);
+    }
+    if (a->hash[0][0] == '\0' && a->hash[1][0] == '\0') {
         drop(a, r);
         return refuse(a);
     }
     a->kind = WORK_BCRYPT;
-    memcpy(a->hash, configured.ptr, configured.len);
-    a->hash[configured.len] = 0;
     given = slice_first(given, AUTH_PASSWORD_MAX);
     a->password_len = given.len;
     if (given.len > 0)
@@ -594,8 +601,8 @@ static enum auth_verdict by_certificate(struct auth *a, const struct accounts *t
     a->certificate = true;
     a->unnamed = u;
     /* Many devices cannot be configured without a password. It counts only if the user has one. */
-    return check_password(a, u->password, is_mqtt(req) && u->password.len == 0 ? SLICE_EMPTY : req->password,
-                          r);
+    return check_passwords(a, u->password, u->second_password,
+                           is_mqtt(req) && u->password.len == 0 ? SLICE_EMPTY : req->password, r);
 }
 
 static enum auth_verdict by_user(struct auth *a, const struct auth_request *req, const struct user *u,
@@ -618,7 +625,7 @@ static enum auth_verdict by_user(struct auth *a, const struct auth_request *req,
         drop(a, r);
         return refuse(a);
     }
-    return a->no_auth ? a->verdict : check_password(a, u->password, req->password, r);
+    return a->no_auth ? a->verdict : check_passwords(a, u->password, u->second_password, req->password, r);
 }
 
 static bool has_own(const struct auth_request *req)
@@ -639,13 +646,13 @@ static enum auth_verdict by_single(struct auth *a, const struct accounts *t, con
         return refuse_proxy(a, AUTH_PROXY_REQUIRED);
     if (one.token.len > 0) {
         accept(a, accounts_global(t), NULL, NULL);
-        return check_password(a, one.token, req->token, r);
+        return check_passwords(a, one.token, SLICE_EMPTY, req->token, r);
     }
     if (one.user.len == 0 || !same_bytes(one.user, req->user))
         return refuse(a);
     accept(a, accounts_global(t), NULL, NULL);
     a->user = one.user;
-    return check_password(a, one.password, req->password, r);
+    return check_passwords(a, one.password, SLICE_EMPTY, req->password, r);
 }
 
 static const struct user *no_auth_user(const struct accounts *t, const struct auth_request *req)
@@ -712,11 +719,18 @@ enum auth_verdict auth_begin_open(struct auth *a, const struct accounts *t, cons
     return account == NULL ? refuse(a) : accept(a, account, NULL, NULL);
 }
 
+static void verify_password(struct auth *a)
+{
+    const slice given = slice_make(a->password, a->password_len);
+    a->is_second = !auth_hash_matches(a->hash[0], given);
+    a->work_ok = !a->is_second || auth_hash_matches(a->hash[1], given);
+}
+
 void auth_work(struct auth *a)
 {
     errno = 0;
     if (a->kind == WORK_BCRYPT)
-        a->work_ok = auth_hash_matches(a->hash, slice_make(a->password, a->password_len));
+        verify_password(a);
     else if (a->kind == WORK_SIGNATURE)
         a->work_ok = nkey_verify(a->key, slice_make(a->nonce, a->nonce_len), a->sig);
     else if (a->kind == WORK_TOKEN)
@@ -737,7 +751,7 @@ bool auth_password_digest(const struct auth *a, uint8_t digest[AUTH_DIGEST])
     char both[sizeof a->hash + sizeof a->password];
     if (a->kind != WORK_BCRYPT)
         return false;
-    size_t len = strlen(a->hash) + 1;
+    const size_t len = sizeof a->hash;
     memcpy(both, a->hash, len);
     memcpy(both + len, a->password, a->password_len);
     bool ok = EVP_Digest(both, len + a->password_len, digest, NULL, EVP_sha256(), NULL) == 1;
@@ -784,8 +798,9 @@ bool auth_work_passed(const struct auth *a)
     return a->work_ok;
 }
 
-void auth_pass_work(struct auth *a)
+void auth_pass_work(struct auth *a, bool is_second)
 {
+    a->is_second = is_second;
     a->work_ok = true;
 }
 

@@ -112,6 +112,7 @@ struct auth {
      * epoch_leave; NULL: nobody. */
     const struct user *unnamed;
     bool has_secret;    /* The client has proven a password, token or key that it has sent itself. */
+    bool is_second;     /* That password is its user's second one. */
     bool sentinel;      /* it came in by the default sentinel's token */
     struct login login; /* operator mode: the caller's, for login_drop */
     char wanted[CODEC_NKEY_PUBLIC + 1]; /* with AUTH_FETCH */
@@ -142,7 +143,7 @@ struct auth {
     const char *unproven;
     bool work_ok;
     uint8_t kind;
-    char hash[AUTH_HASH_MAX];
+    char hash[2][AUTH_HASH_MAX]; /* of the first and the second password; either may be empty */
     char password[AUTH_PASSWORD_MAX + 1];
     size_t password_len;
     uint8_t key[32];
@@ -189,8 +190,8 @@ bool auth_password_digest(const struct auth *a, uint8_t digest[AUTH_DIGEST]);
 uint64_t auth_tenant(const struct auth *a);
 /* Returns whether auth_work has found the password right. */
 bool auth_work_passed(const struct auth *a);
-/* Replaces auth_work for a check whose digest has passed before. */
-void auth_pass_work(struct auth *a);
+/* Replaces auth_work for a check whose digest has passed before, with that `is_second`. */
+void auth_pass_work(struct auth *a, bool is_second);
 
 /* [loop, online] After the work. `t` is the current table. */
 enum auth_verdict auth_finish(struct auth *a, const struct accounts *t, struct epoch_reader *r);

@@ -1,5 +1,5 @@
-/* hardening.h: the keys of the configuration's `hardening` block. docs/security.md explains them. They never
- * change while a server runs. */
+/* hardening.h: the keys of the configuration's `hardening` block. docs/security.md explains them. A reload
+ * can change only check_targets and check_reads. */
 #ifndef ACCOUNT_HARDENING_H
 #define ACCOUNT_HARDENING_H
 

@@ -30,18 +30,47 @@ static bool compile_list(const struct permission_list *list, struct subject_set 
     return true;
 }
 
-static bool compile_named(const struct permission_list *list, struct subject_set **out)
+static bool is_named(slice entry)
 {
-    for (size_t i = 0; i < list->count; i++) {
-        const struct permission_entry *e = &list->items[i];
-        if (e->subject.ptr[0] != '$')
+    return entry.ptr[0] == '$';
+}
+
+static bool is_inbox(slice subject)
+{
+    return slice_starts(subject, SLICE_LIT("_INBOX")) || slice_starts(subject, SLICE_LIT("_R_."));
+}
+
+static bool is_for_data(slice entry)
+{
+    return entry.ptr[0] == '$'
+               ? slice_starts(entry, SLICE_LIT("$KV.")) || slice_starts(entry, SLICE_LIT("$O.")) ||
+                     slice_starts(entry, SLICE_LIT("$MQTT."))
+               : !is_inbox(entry);
+}
+
+static bool is_own_inbox(slice entry)
+{
+    return is_inbox(entry) && (!slice_starts(entry, SLICE_LIT("_INBOX.")) || permissions_is_one_inbox(entry));
+}
+
+/* Compiles the wanted entries of a valid list. Without any, *out stays NULL. */
+static void compile_part(const struct permission_list *list, bool (*is_wanted)(slice entry), bool with_queues,
+                         struct subject_set **out)
+{
+    for (const struct permission_entry *e = list->items; list->count > 0 && e < list->items + list->count;
+         e++) {
+        if (!is_wanted(e->subject))
             continue;
         if (*out == NULL)
             *out = subject_set_new();
-        if (subject_set_add(*out, e->subject, SLICE_EMPTY) != 0)
-            return false;
+        (void)subject_set_add(*out, e->subject,
+                              with_queues ? e->queue : SLICE_EMPTY); /* The list is valid. */
     }
-    return true;
+}
+
+static slice find_overlap(const struct subject_set *set, slice pattern)
+{
+    return set == NULL ? SLICE_EMPTY : subject_set_find_overlap(set, pattern, SLICE_EMPTY);
 }
 
 static bool compile_rules(const struct permission_rules *rules, struct compiled_rules *out, slice *bad)
@@ -51,8 +80,11 @@ static bool compile_rules(const struct permission_rules *rules, struct compiled_
     out->allows_nothing = rules->restricted && rules->allow.count == 0;
     for (size_t i = 0; i < rules->allow.count; i++)
         out->allows_by_queue |= rules->allow.items[i].queue.len > 0;
-    return compile_named(&rules->allow, &out->named) &&
-           (rules->deny.count == 0 || compile_list(&rules->deny, &out->deny, bad));
+    if (rules->deny.count > 0 && !compile_list(&rules->deny, &out->deny, bad))
+        return false;
+    compile_part(&rules->allow, is_named, false, &out->named);
+    compile_part(&rules->deny, is_for_data, true, &out->deny_data);
+    return true;
 }
 
 /* ---- as text ---- */
@@ -159,15 +191,17 @@ bool permissions_have_grants(const struct permissions *p)
 
 void permissions_mark_grants(struct permissions *p)
 {
-    const struct subject_set *allow = p->subscribe.allow;
     p->has_grants = true;
-    p->shares_inbox = allow != NULL && subject_set_covers(allow, SLICE_LIT("_INBOX.>"), SLICE_EMPTY) &&
-                      !subject_set_covers(allow, SLICE_LIT(">"), SLICE_EMPTY);
 }
 
 bool permissions_deny_reading(const struct permissions *p)
 {
     return p != NULL && p->subscribe.deny != NULL;
+}
+
+bool permissions_deny_data(const struct permissions *p)
+{
+    return p != NULL && p->hiding_entry.len > 0;
 }
 
 void permissions_put_denied(const struct permissions *p, slice queue, struct codec_out *out)
@@ -220,8 +254,13 @@ struct permissions *permissions_new(const struct permissions_config *cfg, slice 
         permissions_unref(p);
         return NULL;
     }
-    if (cfg->has_grants)
-        permissions_mark_grants(p);
+    const slice shared = SLICE_LIT("_INBOX.>");
+    compile_part(&subscribe.allow, is_own_inbox, false, &p->own_inboxes);
+    p->has_grants = cfg->has_grants;
+    p->hiding_entry = find_overlap(p->subscribe.deny_data, SLICE_LIT(">"));
+    p->guards_inboxes = p->hiding_entry.len > 0 || permissions_exceeds_allow(p, SLICE_LIT(">"), SLICE_EMPTY);
+    p->names_shared_inbox =
+        permissions_publish_all(p, shared) || !permissions_needs_filter(p, shared, SLICE_EMPTY);
     return p;
 }
 
@@ -241,6 +280,9 @@ void permissions_unref(struct permissions *p)
     subject_set_free(p->publish.deny);
     subject_set_free(p->subscribe.allow);
     subject_set_free(p->subscribe.deny);
+    subject_set_free(p->publish.deny_data);
+    subject_set_free(p->subscribe.deny_data);
+    subject_set_free(p->own_inboxes);
     subject_set_free(p->replies);
     free(p->inbox_prefix.ptr);
     free(p->json.ptr);
@@ -288,20 +330,31 @@ bool permissions_publish_allow_covers(const struct permissions *p, slice pattern
            subject_set_covers(p->publish.allow, pattern, SLICE_EMPTY);
 }
 
-static bool overlaps_users_subjects(slice entry, slice pattern)
-{
-    return (entry.ptr[0] != '$' || slice_starts(entry, SLICE_LIT("$KV.")) ||
-            slice_starts(entry, SLICE_LIT("$O.")) || slice_starts(entry, SLICE_LIT("$MQTT."))) &&
-           codec_subject_collide(entry, pattern);
-}
-
 slice permissions_find_deny(const struct permissions *p, bool publish, slice pattern, bool spares_servers)
 {
-    const struct subject_set *deny = p == NULL ? NULL : publish ? p->publish.deny : p->subscribe.deny;
-    return deny == NULL
-               ? SLICE_EMPTY
-               : subject_set_find_if(deny, pattern, SLICE_EMPTY,
-                                     spares_servers ? overlaps_users_subjects : codec_subject_collide);
+    if (p == NULL)
+        return SLICE_EMPTY;
+    const struct compiled_rules *r = publish ? &p->publish : &p->subscribe;
+    return find_overlap(spares_servers ? r->deny_data : r->deny, pattern);
+}
+
+/* The second token of these entries is one of JetStream's own words, and so names no domain. */
+static bool overlaps_in_domain(slice entry, slice pattern)
+{
+    static const char *const beside_api[] = {"$JS.ACK.", "$JS.FC.", "$JS.EVENT.", "$JS.SNAPSHOT.",
+                                             "$JS.API."};
+    for (size_t i = 0; i < sizeof beside_api / sizeof *beside_api; i++) {
+        if (slice_starts(entry, slice_str(beside_api[i])))
+            return false;
+    }
+    return codec_subject_collide(entry, pattern);
+}
+
+bool permissions_call_some_domain(const struct permissions *p, slice pattern)
+{
+    return permissions_publish_some(p, pattern) &&
+           (p == NULL || p->publish.allow == NULL ||
+            subject_set_find_if(p->publish.allow, pattern, SLICE_EMPTY, overlaps_in_domain).len > 0);
 }
 
 bool permissions_publish_some(const struct permissions *p, slice pattern)
@@ -415,20 +468,23 @@ bool permissions_receive(const struct permissions *p, slice subject, slice queue
 
 bool permissions_guard_inbox(const struct permissions *p, slice subject)
 {
-    return p != NULL && p->shares_inbox && slice_starts(subject, SLICE_LIT("_INBOX."));
+    if (p == NULL || !p->guards_inboxes || subject.len == 0 || subject.ptr[0] != '_')
+        return false;
+    subject = reply_prefix_strip(subject);
+    return (p->hiding_entry.len > 0 ? is_inbox(subject) : slice_starts(subject, SLICE_LIT("_INBOX"))) &&
+           (p->own_inboxes == NULL || !subject_set_covers(p->own_inboxes, subject, SLICE_EMPTY));
 }
 
 bool permissions_is_one_inbox(slice pattern)
 {
-    slice rest = slice_from(pattern, sizeof "_INBOX." - 1), token;
-    return slice_starts(pattern, SLICE_LIT("_INBOX.")) && codec_subject_token(&rest, &token) &&
-           !codec_subject_has_wildcard(token);
+    slice rest = reply_prefix_strip(pattern), token;
+    return is_inbox(rest) && codec_subject_token(&rest, &token) &&
+           !(codec_subject_token(&rest, &token) && codec_subject_has_wildcard(token));
 }
 
 bool permissions_subscribe(const struct permissions *p, slice subject, slice queue)
 {
-    return permissions_receive(p, subject, queue) &&
-           (!permissions_guard_inbox(p, subject) || permissions_is_one_inbox(subject));
+    return permissions_receive(p, subject, queue);
 }
 
 bool permissions_subscribe_part(const struct permissions *p, slice subject, slice queue)
@@ -498,6 +554,46 @@ bool permissions_hides_mqtt(const struct permissions *p, slice subject, slice qu
     return true;
 }
 
+/* ---- stored messages ---- */
+
+bool permissions_hides_stored(const struct permissions *p, slice subject, slice queue)
+{
+    return !permissions_deliver(p, subject, queue) ||
+           (permissions_deny_data(p) && (is_inbox(subject) || permissions_hides_mqtt(p, subject, queue)));
+}
+
+bool permissions_begins_with_wildcard(slice pattern)
+{
+    return slice_eq_str(pattern, ">") || slice_eq_str(pattern, "*") || slice_starts(pattern, SLICE_LIT("*."));
+}
+
+/* A leading wildcard stands for an application's token. A second token in lower case shows that the servers'
+ * own subjects are not meant, and no literal one lets a stream store inboxes (delivery/stray_inbox.h). */
+slice permissions_find_hidden(const struct permissions *p, slice pattern, bool is_vague)
+{
+    slice rest = pattern, first, second = SLICE_EMPTY;
+    if (codec_subject_token(&rest, &first))
+        codec_subject_token(&rest, &second);
+    const bool is_wild = permissions_begins_with_wildcard(pattern),
+               is_lower = second.len > 0 && second.ptr[0] >= 'a' && second.ptr[0] <= 'z';
+    const slice entry = permissions_find_deny(p, false, pattern, is_wild && (is_vague || is_lower));
+    if (entry.len > 0 || !permissions_deny_data(p))
+        return entry;
+    if (is_inbox(pattern) || (is_wild && !is_vague && codec_subject_has_wildcard(second)))
+        return p->hiding_entry;
+    if (codec_subject_collide(pattern, SLICE_LIT("$MQTT.msgs.>")) ||
+        codec_subject_collide(pattern, SLICE_LIT("$MQTT.rmsgs.>"))) {
+        if (is_wild || !codec_subject_has_wildcard(second))
+            return find_overlap(p->subscribe.deny_data, rest.len > 0 ? rest : SLICE_LIT(">"));
+    }
+    return slice_starts(pattern, SLICE_LIT("$MQTT.")) ? p->hiding_entry : SLICE_EMPTY;
+}
+
+bool permissions_overlap_replies(const struct permissions *p, slice pattern)
+{
+    return find_overlap(p->replies, pattern).len > 0;
+}
+
 /* ---- for the log ---- */
 
 const char *permissions_rule(const struct permissions *p, bool publish, slice subject, slice queue,
@@ -520,9 +616,7 @@ const char *permissions_rule(const struct permissions *p, bool publish, slice su
     if (publish ? !permissions_publish(p, NULL, subject) : !permissions_receive(p, subject, queue))
         return "not in the allow list";
     if (!publish && permissions_guard_inbox(p, subject))
-        return "with grants, a subscription to the shared _INBOX needs a literal second token: give the user "
-               "an "
-               "`inbox` of its own for wider ones";
+        return PERMISSIONS_INBOX_RULE;
     return r->deny != NULL && slice_starts(forms[1], SLICE_LIT("$MQTT."))
                ? "the deny list also applies below $MQTT."
                : "reserved for the server";

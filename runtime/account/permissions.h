@@ -35,7 +35,9 @@ struct permission_rules {
 
 enum {
     PERMISSIONS_RESPONSES_DEFAULT = 1,
-    PERMISSIONS_REPLIES_PRUNE = 4096,    /* recorded replies above which the stale ones are looked for */
+    /* Above this many recorded replies the stale ones are dropped. Without allow_responses it is the limit.
+     */
+    PERMISSIONS_REPLIES_PRUNE = 4096,
     PERMISSIONS_REPLIES_MAX = 65536,     /* beyond it the oldest record is dropped ... */
     PERMISSIONS_REPLIES_BYTES = 4 << 20, /* ... and when their subjects are longer than this together */
 };
@@ -94,12 +96,14 @@ bool permissions_publish_all(const struct permissions *p, slice pattern);
 /* [any] The same, but it ignores the deny list. */
 bool permissions_publish_allow_covers(const struct permissions *p, slice pattern);
 /* [any] Returns an entry of the publish or subscribe deny list that overlaps the pattern, or an empty slice.
- * `spares_servers` skips the entries for the servers' own subjects, such as "$SYS.>". The permissions own the
- * result. Takes time in proportion to the list. */
+ * `spares_servers` skips the entries for inboxes and the servers' own subjects, such as "$SYS.>". The
+ * permissions own the result. */
 slice permissions_find_deny(const struct permissions *p, bool publish, slice pattern, bool spares_servers);
-/* [any] Returns whether an allow entry overlaps the pattern, and no deny entry covers it. Takes time in
- * proportion to the allow list. */
+/* [any] Returns whether an allow entry overlaps the pattern, and no deny entry covers it. */
 bool permissions_publish_some(const struct permissions *p, slice pattern);
+/* [any] The same for a pattern that begins with "$JS.*.API.". An entry such as "$JS.ACK.>" names no domain,
+ * and so does not count. Takes time in proportion to the allow list. */
+bool permissions_call_some_domain(const struct permissions *p, slice pattern);
 /* [any] Returns whether the user may publish to `local`, which is another name for the subject, and no deny
  * entry refuses the subject itself. An empty `local` gives false. */
 bool permissions_publish_as(const struct permissions *p, slice subject, slice local);
@@ -121,7 +125,8 @@ bool permissions_reserved_reply(slice reply);
 
 /* ---- responses ---- */
 
-/* Reply subjects to which a connection may answer. Guarded by the connection's lock. Start with {0}. */
+/* Reply subjects that a connection may answer or pass on. Guarded by the connection's lock. Start with {0}.
+ */
 struct permissions_replies {
     struct table table;                        /* private: hashed with the seed of the permissions ... */
     size_t bytes;                              /* of the subjects */
@@ -134,9 +139,13 @@ void permissions_replies_free(struct permissions_replies *r);
 /* Are responses tracked for these permissions? */
 bool permissions_tracks_replies(const struct permissions *p);
 
+/* [any] Returns whether permissions_note_reply would record the reply subject. p may be NULL. */
+bool permissions_notes_reply(const struct permissions *p, slice reply);
+
 /* [any, under the connection's lock] A message with this reply subject is delivered to the connection: unless
  * it may publish there anyway, the reply is opened to it. Each further request with the same reply subject
- * adds its own allowance and restarts the time. `now` is monotonic. */
+ * adds its own allowance and restarts the time. Without allow_responses, only an inbox that the user could
+ * not name otherwise is recorded, for permissions_forward. `now` is monotonic. */
 void permissions_note_reply(const struct permissions *p, struct permissions_replies *r, slice reply,
                             int64_t now);
 
@@ -147,6 +156,11 @@ bool permissions_respond(const struct permissions *p, struct permissions_replies
 /* [under the connection's lock] Returns what permissions_respond would, and counts nothing. */
 bool permissions_could_respond(const struct permissions *p, struct permissions_replies *r, slice subject,
                                int64_t now);
+
+/* [under the connection's lock] Returns whether the connection has lately received this reply subject, and
+ * has not passed it on since. With `count`, a true result counts as passing it on. */
+bool permissions_forward(const struct permissions *p, struct permissions_replies *r, slice reply, int64_t now,
+                         bool count);
 
 /* ---- receiving ---- */
 
@@ -159,14 +173,21 @@ bool permissions_receive(const struct permissions *p, slice subject, slice queue
  * `foo.*` accepts `foo.>`, whose messages must then be checked (permissions_needs_filter). */
 bool permissions_subscribe(const struct permissions *p, slice subject, slice queue);
 
-/* [any] Returns whether the subject lies in "_INBOX.>", which the user has grants and shares with others.
- * Only a subscription for which permissions_is_one_inbox holds may then get it. Libraries choose a random
- * second token, which keeps their replies apart. */
+/* [any] Returns whether the subject is an inbox that may be another user's, and this user may not read
+ * everything. Only a subscription for which permissions_is_one_inbox holds may then get it. Libraries choose
+ * a random second token, which keeps their replies apart. */
 bool permissions_guard_inbox(const struct permissions *p, slice subject);
+/* Returns whether the pattern is an inbox without a wildcard as its second token. */
 bool permissions_is_one_inbox(slice pattern);
+#define PERMISSIONS_INBOX_RULE                                                                               \
+    "other users share the inboxes, so a subscription there needs a literal second token: for a wider one, " \
+    "allow a prefix such as \"_INBOX_name.>\" in subscribe"
 
 /* [any] Returns whether there is a deny list for subscribing. */
 bool permissions_deny_reading(const struct permissions *p);
+/* [any] Returns whether it has an entry without a queue for more than inboxes and the servers' own subjects.
+ */
+bool permissions_deny_data(const struct permissions *p);
 struct codec_out;
 /* [any] Appends a space and the subject of each of its entries that applies to this queue, which may be
  * empty. The list must exist. */
@@ -195,6 +216,20 @@ bool permissions_deliver(const struct permissions *p, slice subject, slice queue
  * because it belongs to MQTT. Stored and retained messages are judged by their topic. All else below "$MQTT."
  * can hold any topic's payload, so every deny list hides it. */
 bool permissions_hides_mqtt(const struct permissions *p, slice subject, slice queue);
+
+/* ---- stored messages ---- */
+
+/* [any] Returns whether the deny list hides a message that is stored under this subject. With
+ * permissions_deny_data, MQTT's messages are judged by their topic. Stored inboxes and MQTT's other records
+ * can hold any payload, and are then hidden too. */
+bool permissions_hides_stored(const struct permissions *p, slice subject, slice queue);
+/* [any] Returns a deny entry that hides a stored subject of the pattern, or an empty slice. With `is_vague`,
+ * a leading wildcard does not stand for inboxes or the servers' own subjects. The permissions own the result.
+ */
+slice permissions_find_hidden(const struct permissions *p, slice pattern, bool is_vague);
+/* [any] Returns whether an entry of `reply_subjects` overlaps the pattern. */
+bool permissions_overlap_replies(const struct permissions *p, slice pattern);
+bool permissions_begins_with_wildcard(slice pattern);
 
 /* ---- for the log ---- */
 

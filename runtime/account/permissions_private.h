@@ -10,6 +10,8 @@
 struct compiled_rules {
     struct subject_set *allow; /* NULL: everything */
     struct subject_set *deny;  /* NULL: nothing */
+    /* The entries of `deny` that are not for the servers' own subjects or for inboxes. NULL: none */
+    struct subject_set *deny_data;
     struct subject_set *named; /* the entries of `allow` that begin with "$"; NULL: none */
     bool allows_by_queue;      /* an entry of `allow` names a queue */
     bool allows_nothing;       /* `allow` is empty */
@@ -22,7 +24,10 @@ struct permissions {
     struct subject_set *replies; /* NULL: none */
     struct codec_out inbox_prefix;
     bool has_grants;
-    bool shares_inbox; /* permissions_guard_inbox */
+    bool guards_inboxes;             /* permissions_guard_inbox */
+    struct subject_set *own_inboxes; /* the subscribe entries that name an inbox prefix; NULL: none */
+    slice hiding_entry;              /* an entry of subscribe.deny_data without a queue, or empty */
+    bool names_shared_inbox;         /* The user may publish or subscribe to all of "_INBOX.>". */
     uint64_t seed;
     bool responses;
     int64_t max_responses; /* negative: unlimited */

@@ -33,9 +33,9 @@ void principal_set_permissions(struct principal *p, struct outbox *o, struct per
     outbox_lock(o);
     p->perms = perms;
     p->denies_reading = permissions_deny_reading(perms);
-    /* If the new permissions allow responses too, the connection may still reply to the requests that it has
-     * received. */
-    if (!permissions_tracks_replies(perms))
+    /* The connection may still answer or pass on the requests that it has received, unless it gains or loses
+     * allow_responses. */
+    if (perms == NULL || permissions_tracks_replies(perms) != permissions_tracks_replies(old))
         permissions_replies_free(&p->replies);
     outbox_unlock(o);
     permissions_unref(old);
@@ -74,6 +74,14 @@ bool principal_may_respond(struct principal *p, struct outbox *o, slice subject,
     outbox_lock(o);
     bool ok = count ? permissions_respond(p->perms, &p->replies, subject, now)
                     : permissions_could_respond(p->perms, &p->replies, subject, now);
+    outbox_unlock(o);
+    return ok;
+}
+
+bool principal_may_forward(struct principal *p, struct outbox *o, slice reply, int64_t now, bool count)
+{
+    outbox_lock(o);
+    const bool ok = permissions_forward(p->perms, &p->replies, reply, now, count);
     outbox_unlock(o);
     return ok;
 }

@@ -20,7 +20,7 @@ struct principal {
     struct permissions *perms; /* a reference; NULL: everything is allowed */
     struct permissions_cache *publish_cache;
     struct reply_memo *reply_memo;      /* delivery/targets.h; one allocation, or NULL */
-    struct permissions_replies replies; /* the reply subjects that allow_responses has opened */
+    struct permissions_replies replies; /* the reply subjects that it may answer or pass on */
     struct principal_login *login;      /* private; NULL: it logged in without a JWT */
     struct rate_gate *rate;             /* NULL: no rate limit applies */
     uint64_t judged_by;                 /* the generation of the accounts that it was last checked against */
@@ -32,6 +32,7 @@ struct principal {
     bool denies_reading;         /* permissions_deny_reading of `perms`, under the same lock */
     atomic_uint withheld_logged; /* delivery/withheld.h */
     uint32_t max_subs;           /* The subscription limit. 0 means no limit, unless `no_subs` is set. */
+    bool has_second_password;    /* The login has used its user's second password. */
     bool no_subs;                /* The user's or the account's JWT allows no subscription at all. */
 };
 
@@ -50,6 +51,9 @@ bool principal_must_check_deliveries(struct account *a, const struct permissions
  * uses up one response. `now` is monotonic. */
 bool principal_may_respond(struct principal *p, struct outbox *o, slice subject, int64_t now, bool count);
 
+/* The same for permissions_forward. The principal must have permissions. */
+bool principal_may_forward(struct principal *p, struct outbox *o, slice reply, int64_t now, bool count);
+
 /* A delivery may be answered by a progress report and an ack. */
 enum { PRINCIPAL_ACKS_PER_DELIVERY = 2, PRINCIPAL_FREE_ACKS_MAX = 1 << 20, PRINCIPAL_ACK_BYTES = 256 };
 
@@ -60,7 +64,7 @@ static inline void principal_note_reply(struct principal *p, slice reply, int64_
         return;
     if (p->limited && p->free_acks < PRINCIPAL_FREE_ACKS_MAX && slice_starts(reply, SLICE_LIT("$JS.ACK.")))
         p->free_acks += PRINCIPAL_ACKS_PER_DELIVERY;
-    if (p->perms != NULL && permissions_tracks_replies(p->perms))
+    if (p->perms != NULL && (reply.ptr[0] == '_' || permissions_tracks_replies(p->perms)))
         permissions_note_reply(p->perms, &p->replies, reply, now);
 }
 

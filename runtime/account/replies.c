@@ -1,4 +1,5 @@
-/* allow_responses: the reply subjects that deliveries opened to a connection. */
+/* The reply subjects that deliveries have opened to a connection: for allow_responses, and to pass them on.
+ */
 #include "account/permissions_private.h"
 
 #include "base/duration.h"
@@ -13,8 +14,9 @@ struct permissions_reply {
     struct table_link link; /* first */
     struct permissions_reply *older, *newer;
     int64_t since;
-    int64_t used; /* responses so far, less the allowance of each further request with this subject */
-    size_t len;
+    int64_t used;      /* responses so far, less the allowance of each further request with this subject */
+    uint32_t forwards; /* requests with this reply subject that the connection has not passed on */
+    uint32_t len;
     uint8_t subject[];
 };
 
@@ -62,10 +64,14 @@ static void reply_drop(struct permissions_replies *r, struct permissions_reply *
     free(e);
 }
 
+static bool is_expired(const struct permissions *p, const struct permissions_reply *e, int64_t now)
+{
+    return p->response_ns >= 0 && now - e->since > p->response_ns;
+}
+
 static bool spent(const struct permissions *p, const struct permissions_reply *e, int64_t now)
 {
-    return (p->max_responses >= 0 && e->used >= p->max_responses) ||
-           (p->response_ns >= 0 && now - e->since > p->response_ns);
+    return (p->max_responses >= 0 && e->used >= p->max_responses) || is_expired(p, e, now);
 }
 
 /* Drops what can never be used again when there are many or a while has passed; always keeps the bounds. */
@@ -75,12 +81,13 @@ static void prune(const struct permissions *p, struct permissions_replies *r, in
         r->pruned = now;
         for (struct permissions_reply *e = r->oldest, *newer; e != NULL; e = newer) {
             newer = e->newer;
-            if (spent(p, e, now))
+            if (spent(p, e, now) && (e->forwards == 0 || now - e->since > PRUNE_EVERY_NS))
                 reply_drop(r, e);
         }
     }
+    const size_t most = p->responses ? PERMISSIONS_REPLIES_MAX : PERMISSIONS_REPLIES_PRUNE;
     while (r->oldest != NULL &&
-           (r->table.count >= PERMISSIONS_REPLIES_MAX || r->bytes > PERMISSIONS_REPLIES_BYTES))
+           (r->table.count >= most || r->bytes > PERMISSIONS_REPLIES_BYTES || is_expired(p, r->oldest, now)))
         reply_drop(r, r->oldest);
 }
 
@@ -92,15 +99,27 @@ static void renew(const struct permissions *p, struct permissions_replies *r, st
         e->used = 0;
     else if (p->max_responses > 0 && e->used > INT64_MIN + p->max_responses)
         e->used -= p->max_responses;
+    e->forwards += e->forwards < UINT32_MAX;
     e->since = now;
     list_drop(r, e);
     list_add(r, e);
 }
 
+bool permissions_notes_reply(const struct permissions *p, slice reply)
+{
+    if (p == NULL)
+        return false;
+    if (p->responses)
+        return !permissions_publish_static(p, reply);
+    return slice_starts(reply, SLICE_LIT("_INBOX")) && !p->publish.allows_nothing && !p->has_grants &&
+           !(p->names_shared_inbox && slice_starts(reply, SLICE_LIT("_INBOX."))) &&
+           !permissions_publish_static(p, reply) && !permissions_receive(p, reply, SLICE_EMPTY);
+}
+
 void permissions_note_reply(const struct permissions *p, struct permissions_replies *r, slice reply,
                             int64_t now)
 {
-    if (!permissions_tracks_replies(p) || permissions_publish_static(p, reply))
+    if (!permissions_notes_reply(p, reply))
         return;
     struct permissions_reply *e = find(r, reply);
     if (e != NULL) {
@@ -111,7 +130,7 @@ void permissions_note_reply(const struct permissions *p, struct permissions_repl
     if (r->table.count == 0) /* The records can outlive these permissions. */
         r->table.seed = p->seed;
     e = must_malloc(sizeof(*e) + reply.len);
-    *e = (struct permissions_reply){.since = now, .len = reply.len};
+    *e = (struct permissions_reply){.since = now, .forwards = 1, .len = (uint32_t)reply.len};
     memcpy(e->subject, reply.ptr, reply.len);
     table_add(&r->table, &e->link, table_hash(&r->table, reply));
     list_add(r, e);
@@ -124,12 +143,8 @@ bool permissions_respond(const struct permissions *p, struct permissions_replies
     if (!permissions_tracks_replies(p) || r->table.count == 0)
         return false;
     struct permissions_reply *e = find(r, subject);
-    if (e == NULL)
+    if (e == NULL || spent(p, e, now))
         return false;
-    if (spent(p, e, now)) {
-        reply_drop(r, e);
-        return false;
-    }
     e->used++;
     return true;
 }
@@ -141,4 +156,16 @@ bool permissions_could_respond(const struct permissions *p, struct permissions_r
         return false;
     const struct permissions_reply *e = find(r, subject);
     return e != NULL && !spent(p, e, now);
+}
+
+bool permissions_forward(const struct permissions *p, struct permissions_replies *r, slice reply, int64_t now,
+                         bool count)
+{
+    struct permissions_reply *e = r->table.count == 0 ? NULL : find(r, reply);
+    if (e == NULL || e->forwards == 0 || is_expired(p, e, now))
+        return false;
+    e->forwards -= count;
+    if (e->forwards == 0 && !p->responses)
+        reply_drop(r, e);
+    return true;
 }

@@ -931,6 +931,20 @@ const struct problem_row problem_table[PROBLEMS] = {
             .alert = "MidgeOrderingLookAheadFull",
             .alert_minutes = 5,
         },
+    [PROBLEM_MESSAGE_WITHHELD] =
+        {
+            .name = "message_withheld",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_CONSUMER,
+            .delay = 60,
+            .one = "has a message that its readers may not get",
+            .several = "have messages that their readers may not get",
+            .condition = "A `subscribe` deny entry keeps a message from every reader of the consumer.",
+            .advice = "Remove the entry, add a reader without it, or give the consumer a filter that leaves "
+                      "those subjects out.",
+            .page = "security.md#deny-entries-and-stored-messages",
+            .alert = "MidgeConsumerStalled",
+        },
     [PROBLEM_CONSUMER_STALLED] =
         {
             .name = "consumer_stalled",

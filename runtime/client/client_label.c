@@ -1,5 +1,6 @@
 /* Extends a client's label in the log with details from its CONNECT. */
 #include "client/client_private.h"
+#include "client/client_principal.h"
 #include "base/must.h"
 #include "client/client_view.h"
 
@@ -30,6 +31,15 @@ static slice describe_client(const struct codec_connect *o, uint8_t *buf, size_t
         codec_out_put(&out, more[i]);
     }
     return codec_out_ok(&out) ? codec_out_slice(&out) : SLICE_EMPTY;
+}
+
+slice client_user_name(const struct client *c)
+{
+    const struct codec_connect *o = client_said(c);
+    const struct login *login = client_login_of(c);
+    if (login != NULL && login->user != NULL)
+        return login->user->subject;
+    return o == NULL ? SLICE_EMPTY : o->nkey.len > 0 ? o->nkey : o->user;
 }
 
 /* "<account>/<auth>" when CONNECT carried an identity. */

@@ -16,6 +16,10 @@ static inline struct account *client_account(const struct client *c)
     return c->principal.account;
 }
 
+/* [its loop, or any loop under the outbox lock] Returns the name or key of the client's user, which may be
+ * empty. */
+slice client_user_name(const struct client *c);
+
 /* The largest message in bytes that the server, the account and the user allow; UINT32_MAX: no limit. */
 static inline uint32_t client_max_payload(const struct client *c)
 {
@@ -59,24 +63,14 @@ static inline bool client_may_subscribe(const struct client *c, slice subject, s
 void client_withhold(struct client *c, const struct delivery *d, struct account *a, slice subject,
                      slice queue);
 
-/* [its loop, or any loop under the outbox lock] Returns whether the permissions let a message pass to a
- * subscription. If not, counts it as withheld. */
-static inline bool client_may_receive(struct client *c, const struct delivery *d, struct account *a,
-                                      slice subject, slice queue)
-{
-    if (permissions_receive(c->principal.perms, subject, queue))
-        return true;
-    client_withhold(c, d, a, subject, queue);
-    return false;
-}
+/* Returns whether the permissions let a message pass to one of the client's subscriptions with this queue. If
+ * not, counts it as withheld. */
+bool client_may_receive(struct client *c, const struct delivery *d, struct account *a, slice subject,
+                        slice queue);
 
-/* [its loop, or any loop under the outbox lock] Returns whether the subscription is too wide for a message in
- * the shared inbox (permissions_guard_inbox). */
-static inline bool client_is_kept_from_inbox(const struct client *c, const struct sub *sub, slice subject)
-{
-    return permissions_guard_inbox(c->principal.perms, subject) &&
-           !permissions_is_one_inbox(sub_subject(sub));
-}
+/* [its loop, or any loop under the outbox lock] Returns whether a subscription to the pattern is too wide for
+ * a message on the subject, which may be another user's inbox (permissions_guard_inbox). */
+bool client_is_kept_from_inbox(const struct client *c, slice pattern, slice subject);
 
 /* [its loop, or any loop under the outbox lock] Returns whether the deny list also covers stored messages. */
 static inline bool client_hides_stored(const struct client *c)
@@ -87,8 +81,14 @@ static inline bool client_hides_stored(const struct client *c)
 
 /* [its loop, or any loop under the outbox lock] Returns whether the deny list covers the stored message in
  * the reply to a get. If so, counts it as withheld. */
-enum get_reply client_judge_get(struct client *c, const struct delivery *d, const struct sub *sub,
+enum get_reply client_judge_get(struct client *c, const struct delivery *d, slice queue,
                                 const struct message *m);
+
+/* [its loop, or any loop under the outbox lock] Returns whether the message is a consumer's delivery or the
+ * reply to a get, and the deny list withholds the stored message. If so, counts it. Every receiver that acts
+ * for the client and does not pass through client_delivery_ops must call it. */
+bool client_withholds_stored(struct client *c, const struct delivery *d, slice queue,
+                             const struct message *m);
 
 /* [any loop] Implements delivery_ops.survey for NATS and MQTT clients. A denial counts as withheld. */
 void client_survey(struct delivery *d, const struct origin *from, struct account *a, const struct sub *sub,
@@ -98,7 +98,8 @@ void client_survey(struct delivery *d, const struct origin *from, struct account
  * subscription (permissions_subscribe_part). */
 static inline bool client_may_subscribe_part(const struct client *c, slice subject, slice queue)
 {
-    return permissions_subscribe_part(c->principal.perms, subject, queue);
+    return permissions_subscribe_part(c->principal.perms, subject, queue) &&
+           !client_is_kept_from_inbox(c, subject, subject);
 }
 
 /* Returns whether the client is unrestricted, or has an allow entry for this "$" subject that does not begin

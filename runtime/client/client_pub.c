@@ -278,9 +278,27 @@ static __attribute__((noinline)) bool may_publish(struct client *c, slice subjec
     return is_allowed;
 }
 
-/* Unless it is NULL, the check may set *must_wait instead of refusing the message. */
+/* Sends a refused request its API error. A client that does not subscribe to the reply subject gets none. */
+static __attribute__((noinline)) void answer_refusal(struct client *c, const struct targets_check *check,
+                                                     slice reply)
+{
+    uint8_t room[TARGETS_ANSWER_MAX];
+    struct message answer = targets_put_answer(check, room);
+    struct delivery *d = client_delivery(c);
+    answer.subject = reply;
+    if (c->speech != NULL || d->trace != NULL || (answer.hdr.len > 0 && !c->headers))
+        return;
+    const struct sublist_result *r = delivery_match(d, c->principal.account, reply);
+    for (uint32_t i = 0; i < r->plain_count; i++) {
+        if (r->plain[i]->target == (struct sub_target *)c && !sub_closed(r->plain[i]))
+            reply_directly(c, sub_sid(r->plain[i]), answer);
+    }
+}
+
+/* Unless it is NULL, the check may set *must_wait instead of refusing the message, which has `waited` so far.
+ */
 static bool may_use_targets(struct client *c, const struct message *m, struct targets_referral *referral,
-                            bool *must_wait)
+                            bool *must_wait, int64_t waited)
 {
     char q[CLIENT_QUOTE_MAX];
     if (c->principal.perms == NULL || m->subject.len == 0)
@@ -290,25 +308,33 @@ static bool may_use_targets(struct client *c, const struct message *m, struct ta
                                   .conn = &c->conn,
                                   .hardening = &client_settings(c->host)->hardening,
                                   .referral = referral,
-                                  .can_wait = must_wait != NULL};
+                                  .can_wait = must_wait != NULL,
+                                  .waited = waited,
+                                  .is_last = referral != NULL,
+                                  .user = client_user_name(c),
+                                  .label = c->label};
     if (targets_allow_dead_letter(&check, m->hdr) && targets_allowed(&check, m))
         return true;
     if (must_wait != NULL && check.must_wait) {
         *must_wait = true;
         return false;
     }
-    /* Clients find the request by the subject, so the target and the rule follow it. */
-    char all[CLIENT_QUOTE_MAX + TARGETS_REFUSAL_MAX + sizeof " ()"];
-    snprintf(all, sizeof all, "%s (%.*s)%s", client_quote(m->subject, q), (int)check.target_len,
-             check.refusal, check.refusal + check.target_len);
-    refuse(c, m->subject, "Publish to", all);
-    client_log(c, LOG_ERR, "Publish Violation - Subject %s (%s)", q, check.refusal);
+    if (!check.is_not_found) {
+        /* Clients find the request by the subject, so the target and the rule follow it. */
+        char all[CLIENT_QUOTE_MAX + TARGETS_REFUSAL_MAX + sizeof " ()"];
+        snprintf(all, sizeof all, "%s (%.*s)%s", client_quote(m->subject, q), (int)check.target_len,
+                 check.refusal, check.refusal + check.target_len);
+        refuse(c, m->subject, "Publish to", all);
+        client_log(c, LOG_ERR, "Publish Violation - Subject %s (%s)", q, check.refusal);
+    }
+    if (check.is_answerable)
+        answer_refusal(c, &check, m->reply);
     return false;
 }
 
 bool client_may_use_targets(struct client *c, const struct message *m)
 {
-    return may_use_targets(c, m, NULL, NULL);
+    return may_use_targets(c, m, NULL, NULL, 0);
 }
 
 bool client_awaits_peers(struct client *c, slice subject, slice reply)
@@ -325,21 +351,15 @@ bool client_awaits_peers(struct client *c, slice subject, slice reply)
     return check.must_wait;
 }
 
-/* An ack with a reply subject can be a pull, which then needs GRANTS_HEADER from delivery_host.screen. */
-static inline bool may_be_granted_pull(const struct client *c, slice subject)
-{
-    return targets_is_jetstream_subject(subject) && slice_starts(subject, SLICE_LIT("$JS.ACK.")) &&
-           permissions_have_grants(c->principal.perms);
-}
-
 /* Returns whether the reply subject needs no check beyond this one. */
 static inline bool has_plain_reply(const struct client *c, const struct share *share, slice subject,
-                                   slice reply)
+                                   const struct codec_client_pub *pub, slice payload)
 {
+    const slice reply = pub->reply;
     return c->principal.perms == NULL
                ? !is_forbidden_reply(c, reply)
                : targets_know_reply(client_delivery(c), &c->principal, share, subject, reply) &&
-                     !may_be_granted_pull(c, subject);
+                     !targets_asks_for_next(slice_from(payload, pub->hdr_size));
 }
 
 static inline bool may_be_call(const struct client *c, const struct share *share, slice subject)
@@ -396,7 +416,8 @@ static bool allows(void *c, slice subject)
 static __attribute__((noinline)) uint32_t give_screened(struct client *c, struct message *m)
 {
     const struct delivery_publisher p = {c->principal.perms, allows, c,
-                                         client_settings(c->host)->hardening.ignore_targets};
+                                         client_settings(c->host)->hardening.ignore_targets,
+                                         client_hides_stored(c)};
     struct delivery *d = client_delivery(c);
     uint32_t takers;
     return d->host->screen(d, &c->origin, c->principal.account, m, &p, &takers)
@@ -406,7 +427,7 @@ static __attribute__((noinline)) uint32_t give_screened(struct client *c, struct
 
 bool client_may_publish_message(struct client *c, const struct message *m)
 {
-    return (is_free(c, m->subject) || may_publish(c, m->subject)) && may_use_targets(c, m, NULL, NULL);
+    return (is_free(c, m->subject) || may_publish(c, m->subject)) && may_use_targets(c, m, NULL, NULL, 0);
 }
 
 static inline uint32_t give_unstamped(struct client *c, struct message *m)
@@ -487,14 +508,14 @@ publish_admitted(struct client *c, const struct share *share, const struct codec
 /* The connection is parked meanwhile, so its later messages keep their order. */
 struct waiting_publish {
     struct net_timer timer;
-    int64_t until;
+    int64_t since;
     struct codec_client_pub pub;
     slice subject; /* after the account's mappings */
     uint8_t bytes[];
 };
 
 static bool publish_with_targets(struct client *c, const struct share *share, struct codec_client_pub pub,
-                                 slice subject, slice payload, struct body *body, bool can_wait);
+                                 slice subject, slice payload, struct body *body, int64_t waited);
 
 void client_drop_waiting_publish(struct client *c)
 {
@@ -512,7 +533,7 @@ static void retry_publish(void *client)
     /* A reload may have changed the permissions. */
     if (!c->conn.closing && may_publish(c, w->subject) &&
         !publish_with_targets(c, account_share(c->principal.account), w->pub, w->subject, w->pub.payload,
-                              NULL, l->now < w->until)) {
+                              NULL, l->now - w->since)) {
         net_arm(l, &w->timer, l->now + WAIT_POLL_NS, retry_publish, c);
         return;
     }
@@ -532,7 +553,7 @@ static __attribute__((noinline)) void delay_publish(struct client *c, const stru
         return;
     }
     uint8_t *at = w->bytes;
-    w->until = c->conn.loop->now + WAIT_MAX_NS;
+    w->since = c->conn.loop->now;
     w->subject = bytes_keep(&at, subject);
     w->pub = (struct codec_client_pub){.hdr_size = pub->hdr_size, .size = pub->size};
     w->pub.reply = bytes_keep(&at, pub->reply);
@@ -548,7 +569,7 @@ static __attribute__((noinline)) void delay_publish(struct client *c, const stru
 /* Returns false, and has done nothing, if the message must wait. */
 static __attribute__((noinline)) bool publish_with_targets(struct client *c, const struct share *share,
                                                            struct codec_client_pub pub, slice subject,
-                                                           slice payload, struct body *body, bool can_wait)
+                                                           slice payload, struct body *body, int64_t waited)
 {
     struct delivery *d = client_delivery(c);
     bool must_wait = false;
@@ -564,7 +585,8 @@ static __attribute__((noinline)) bool publish_with_targets(struct client *c, con
                               .reply = pub.reply,
                               .hdr = slice_first(payload, pub.hdr_size),
                               .data = slice_from(payload, pub.hdr_size)};
-    if (!may_use_targets(c, &m, &referral, can_wait ? &must_wait : NULL))
+    if (!may_use_targets(c, &m, &referral, waited < WAIT_MAX_NS && d->trace == NULL ? &must_wait : NULL,
+                         waited))
         return !must_wait;
     d->referral = referral.count > 0 ? &referral : NULL; /* cppcheck-suppress autoVariables; reset below */
     publish_admitted(c, share, &pub, subject, payload, body);
@@ -581,13 +603,13 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
     if (!admit(c, share, &subject))
         return;
     const bool has_targets =
-        (pub->reply.len > 0 && !has_plain_reply(c, share, subject, pub->reply)) ||
+        (pub->reply.len > 0 && !has_plain_reply(c, share, subject, pub, payload)) ||
         (c->principal.perms != NULL &&
          ((pub->hdr_size > 0 && targets_are_in_headers(slice_first(payload, pub->hdr_size))) ||
           may_be_call(c, share, subject)));
     if (!has_targets)
         publish_admitted(c, share, pub, subject, payload, body);
-    else if (!publish_with_targets(c, share, *pub, subject, payload, body, client_delivery(c)->trace == NULL))
+    else if (!publish_with_targets(c, share, *pub, subject, payload, body, 0))
         delay_publish(c, pub, subject, payload);
 }
 
@@ -626,7 +648,7 @@ static inline __attribute__((always_inline)) bool next_is_plain(const struct cli
     return codec_client_next(parser, in, ev) == CODEC_EVENT &&
            (ev->kind == CODEC_CLIENT_PUB || ev->kind == CODEC_CLIENT_HPUB) && pub->payload_complete &&
            client_pub_line_is_plain(c, pub) &&
-           (pub->reply.len == 0 || has_plain_reply(c, share, pub->subject, pub->reply)) &&
+           (pub->reply.len == 0 || has_plain_reply(c, share, pub->subject, pub, pub->payload)) &&
            (pub->hdr_size == 0 || has_plain_headers(c, pub));
 }
 

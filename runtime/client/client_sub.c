@@ -51,8 +51,10 @@ void client_subs_exceeded(struct client *c)
 /* An MQTT filter may be wider than the allow list, and then gets the messages that the list admits. */
 static bool is_admitted(const struct client *c, slice subject, slice queue)
 {
-    return c->speech != NULL ? permissions_subscribe_part(c->principal.perms, subject, queue)
-                             : permissions_subscribe(c->principal.perms, subject, queue);
+    return c->speech != NULL
+               ? client_may_subscribe_part(c, subject, queue)
+               : permissions_subscribe(c->principal.perms, subject, queue) &&
+                     (c->principal.perms == NULL || !client_is_kept_from_inbox(c, subject, subject));
 }
 
 static void warn_if_wide(const struct client *c, const struct sub *sub)
@@ -103,7 +105,12 @@ static bool needs_filter(const struct principal *p, slice subject, slice queue)
 {
     const bool may_be_inbox = slice_starts(subject, SLICE_LIT("_INBOX")) ||
                               slice_starts(subject, SLICE_LIT("*")) || slice_eq_str(subject, ">");
-    return (may_be_inbox && p->checks_deliveries) || permissions_needs_filter(p->perms, subject, queue);
+    return (may_be_inbox && p->checks_deliveries) ||
+           (p->perms != NULL &&
+            (permissions_needs_filter(p->perms, subject, queue) ||
+             (permissions_guard_inbox(p->perms, subject) && !permissions_is_one_inbox(subject)) ||
+             (permissions_begins_with_wildcard(subject) &&
+              permissions_guard_inbox(p->perms, SLICE_LIT("_INBOX")))));
 }
 
 /* 0, -EINVAL for a subject that is none, or -ENOMEM. */

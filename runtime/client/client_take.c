@@ -5,8 +5,10 @@
 #include "client/client_principal.h"
 #include "delivery/msg_trace.h"
 #include "delivery/receivers.h"
+#include "delivery/rehearsal.h"
 #include "delivery/withheld.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 /* How long a publisher is stalled for a subscriber that is past 3/4 of its max_pending. */
@@ -70,6 +72,50 @@ static bool is_withdrawn_delivery(const struct client *to, const struct message 
            grants_withhold_delivery(to->principal.perms, m->subject, m->reply);
 }
 
+/* Reports a message that passes only because hardening.check_reads is false. */
+static void rehearse(const struct client *c, const char *what, slice subject, slice key, const char *rule)
+{
+    char quoted[CLIENT_QUOTE_MAX], refusal[CLIENT_QUOTE_MAX + 2 * PERMISSIONS_RULE_TEXT];
+    snprintf(refusal, sizeof refusal, "%s %s: hardening.check_reads: %s", what, client_quote(subject, quoted),
+             rule);
+    rehearsal_report(c->host->delivery,
+                     &(struct rehearsal_finding){c->principal.account, c->principal.perms,
+                                                 client_user_name(c), c->label, refusal, key, rule});
+}
+
+bool client_is_kept_from_inbox(const struct client *c, slice pattern, slice subject)
+{
+    if (!permissions_guard_inbox(c->principal.perms, subject) || permissions_is_one_inbox(pattern))
+        return false;
+    if (targets_check_reads(&client_settings(c->host)->hardening, &c->principal))
+        return true;
+    rehearse(c, "inboxes for the subscription", pattern, pattern, PERMISSIONS_INBOX_RULE);
+    return false;
+}
+
+bool client_may_receive(struct client *c, const struct delivery *d, struct account *a, slice subject,
+                        slice queue)
+{
+    const struct permissions *p = c->principal.perms;
+    bool is_wide = permissions_guard_inbox(p, subject);
+    size_t at = 0;
+    for (const struct sub *sub; is_wide && (sub = sid_map_next(&c->subs, &at)) != NULL;)
+        is_wide =
+            !permissions_is_one_inbox(sub_subject(sub)) || !codec_subject_matches(sub_subject(sub), subject);
+    if (permissions_receive(p, subject, queue) &&
+        !(is_wide && client_is_kept_from_inbox(c, SLICE_LIT(">"), subject)))
+        return true;
+    client_withhold(c, d, a, subject, queue);
+    return false;
+}
+
+static bool hides_shown(const struct client *to, slice shown, slice queue)
+{
+    return shown.len > 0 &&
+           (client_hides_stored(to) ? permissions_hides_stored(to->principal.perms, shown, queue)
+                                    : !permissions_deliver(to->principal.perms, shown, queue));
+}
+
 /* Returns whether the client's permissions forbid this delivery. A consumer's delivery shows the stored
  * message's subject (`shown`). Only the deny list applies to that subject, so that a user who may subscribe
  * to nothing but its inboxes can consume. */
@@ -77,8 +123,8 @@ static bool is_denied_by_permissions(const struct client *to, const struct sub *
 {
     const struct permissions *p = to->principal.perms;
     return !permissions_receive(p, m->subject, sub_queue(sub)) ||
-           client_is_kept_from_inbox(to, sub, m->subject) ||
-           (m->shown.len > 0 && !permissions_deliver(p, m->shown, sub_queue(sub))) ||
+           client_is_kept_from_inbox(to, sub_subject(sub), m->subject) ||
+           hides_shown(to, m->shown, sub_queue(sub)) ||
            permissions_hides_mqtt(p, m->subject, sub_queue(sub)) || is_withdrawn_delivery(to, m);
 }
 
@@ -129,15 +175,33 @@ static inline bool needs_check(const struct client *to, const struct sub *sub, c
            (m->shown.len > 0 && (client_hides_stored(to) || is_marked_delivery(to, m)));
 }
 
-enum get_reply client_judge_get(struct client *c, const struct delivery *d, const struct sub *sub,
+enum get_reply client_judge_get(struct client *c, const struct delivery *d, slice queue,
                                 const struct message *m)
 {
-    char text[CLIENT_QUOTE_MAX];
+    char text[CLIENT_QUOTE_MAX], rule[PERMISSIONS_RULE_TEXT];
     struct codec_out subject = codec_out_on(text, sizeof text);
-    const enum get_reply kind = get_reply_judge(c->principal.perms, m, sub_queue(sub), &subject);
-    if (kind != GET_REPLY_ALLOWED)
-        client_withhold(c, d, d->account, codec_out_slice(&subject), sub_queue(sub));
-    return kind;
+    const struct permissions *p = c->principal.perms;
+    const enum get_reply kind = get_reply_judge(p, m, queue, &subject);
+    if (client_hides_stored(c)) {
+        if (kind != GET_REPLY_ALLOWED)
+            client_withhold(c, d, c->principal.account, codec_out_slice(&subject), queue);
+        return kind;
+    }
+    const slice stored = m->shown.len > 0 ? m->shown : codec_out_slice(&subject);
+    if (kind != GET_REPLY_ALLOWED || (m->shown.len > 0 && permissions_hides_stored(p, m->shown, queue)))
+        rehearse(c, "the stored message", stored, SLICE_EMPTY,
+                 permissions_rule(p, false, stored, queue, rule));
+    return GET_REPLY_ALLOWED;
+}
+
+bool client_withholds_stored(struct client *c, const struct delivery *d, slice queue, const struct message *m)
+{
+    if (!c->principal.denies_reading)
+        return false;
+    if (!client_hides_stored(c) || !hides_shown(c, m->shown, queue))
+        return client_judge_get(c, d, queue, m) != GET_REPLY_ALLOWED;
+    client_withhold(c, d, c->principal.account, m->shown, queue);
+    return true;
 }
 
 /* Returns whether the message is the denied reply to a get. The client then has an error in its place, unless
@@ -145,7 +209,7 @@ enum get_reply client_judge_get(struct client *c, const struct delivery *d, cons
 static __attribute__((noinline)) bool replace_denied_get(struct delivery *d, struct client *to,
                                                          struct sub *sub, const struct message *m)
 {
-    const enum get_reply kind = client_judge_get(to, d, sub, m);
+    const enum get_reply kind = client_judge_get(to, d, sub_queue(sub), m);
     if (kind == GET_REPLY_ALLOWED || kind == GET_REPLY_DENIED_IN_BATCH)
         return kind != GET_REPLY_ALLOWED;
     struct message_sizes sizes;
@@ -213,12 +277,11 @@ static enum delivery_verdict client_take(struct delivery *d, struct origin *from
     if (verdict == DELIVERY_NOT_NOW || (o->stalls && verdict == DELIVERY_YES))
         note_stall(from, o);
     if (verdict != DELIVERY_YES) {
-        d->denied_shown |= needs_check(to, sub, m) && m->shown.len > 0 &&
-                           !permissions_deliver(to->principal.perms, m->shown, sub_queue(sub));
+        d->denied_shown |= needs_check(to, sub, m) && hides_shown(to, m->shown, sub_queue(sub));
         outbox_unlock(o);
         return verdict;
     }
-    if (client_hides_stored(to) && replace_denied_get(d, to, sub, m)) {
+    if (to->principal.denies_reading && replace_denied_get(d, to, sub, m)) {
         outbox_unlock(o);
         return DELIVERY_YES;
     }
@@ -258,7 +321,7 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
                                                       : is_denied_by_permissions(to, sub, &m))
             run.count = i;
     }
-    if (client_hides_stored(to) && (run.count = count_allowed(to, sub, run)) == 0) {
+    if (to->principal.denies_reading && (run.count = count_allowed(to, sub, run)) == 0) {
         outbox_unlock(o);
         struct message first = message_of_run(run, 0);
         return client_take(d, from, sub, &first) == DELIVERY_YES;
@@ -296,13 +359,12 @@ void client_survey(struct delivery *d, const struct origin *from, struct account
     struct client *to = (struct client *)sub->target;
     (void)from;
     outbox_lock(&to->conn.out);
-    const struct permissions *p = to->principal.perms;
     const bool hides = client_hides_stored(to), is_checked = hides || (sub->flags & CLIENT_SUB_FILTERED);
     if (to->conn.out.state == OUTBOX_OPEN && !sub_closed(sub) &&
         !(is_checked && is_denied_by_permissions(to, sub, &(struct message){.subject = subject}))) {
         if (hides && s->stored.len == 0)
             add_deny_entries(to, sub, &s->entries);
-        if (hides && s->stored.len > 0 && !permissions_deliver(p, s->stored, sub_queue(sub))) {
+        if (hides && hides_shown(to, s->stored, sub_queue(sub))) {
             client_withhold(to, d, a, s->stored, sub_queue(sub));
             s->denies = true;
         } else {

@@ -250,6 +250,7 @@ void client_apply_auth_result(struct client *c, struct auth_attempt *t)
     }
     free(c->stamp);
     c->stamp = stamp_value_new(auth_verified_name(&t->auth, accounts_now(&c->host->accounts)), "");
+    c->principal.has_second_password = t->auth.is_second;
     adopt_identity(c, &t->auth);
     keep_proxy(c, &t->auth);
     principal_begin_login(&c->principal, &c->conn, c->host->env, &t->auth.login, on_expired, c);

@@ -44,6 +44,7 @@ static void job_done(void *ctx)
     if (e->runs && e->is_password && auth_work_passed(e->auth)) {
         struct login_verified *v = verified_cache_slot(q, e);
         memcpy(v->digest, e->digest, AUTH_DIGEST);
+        v->is_second = e->auth->is_second;
         v->until = q->loop->now + VERIFIED_NS;
     }
     start_jobs(q);
@@ -65,7 +66,7 @@ static bool start_job(struct login_queue *q, struct login_entry *e)
     e->timed_out = !verified && !e->recheck && q->loop->now - e->since >= LOGIN_WAIT_MAX_NS;
     e->runs = !verified && !e->timed_out && !e->abandoned;
     if (verified)
-        auth_pass_work(e->auth);
+        auth_pass_work(e->auth, verified_cache_slot(q, e)->is_second);
     return env_job(q->loop->el, &job) == 0;
 }
 

@@ -49,6 +49,7 @@ struct login_lane {
 struct login_verified {
     uint8_t digest[AUTH_DIGEST];
     int64_t until;
+    bool is_second; /* auth.is_second */
 };
 
 /* All members are private. */

@@ -114,12 +114,12 @@ struct credentials {
 };
 
 /* Returns the credentials of this user, or for NULL the single ones that apply to MQTT clients. */
-static struct credentials credentials_of(struct client_host *h, const struct user *u)
+static struct credentials credentials_of(struct client_host *h, const struct user *u, bool is_second)
 {
     const struct auth_own *own = &client_settings(h)->mqtt.auth;
     const struct accounts_single *single = accounts_single(accounts_now(&h->accounts));
     if (u != NULL)
-        return (struct credentials){u->name, u->password};
+        return (struct credentials){u->name, is_second ? u->second_password : u->password};
     if (own->on)
         return (struct credentials){own->user, own->token.len > 0 ? own->token : own->password};
     return (struct credentials){single->user, single->token.len > 0 ? single->token : single->password};
@@ -223,7 +223,7 @@ static bool describe_configured(const struct client *c, struct record *r, bool *
         return true;
     }
     const struct user *u = accounts_user(t, said.user, false);
-    const struct credentials credentials = credentials_of(c->host, u);
+    const struct credentials credentials = credentials_of(c->host, u, c->principal.has_second_password);
     *configured = u != NULL;
     r->lasting = credentials.secret.len > 0;
     return credentials.secret.len == 0 ||
@@ -325,21 +325,31 @@ static const char *check_callout_user(struct login_record_check *c, const struct
 
 /* Returns a reason if the user's password has changed since the login, or NULL. Only a server that has the
  * key of the record's digest can notice a change. Otherwise the check is marked incomplete. */
-static const char *check_password(struct login_record_check *c, const struct user *u, const struct record *r)
+static const char *check_one_password(struct login_record_check *c, struct credentials credentials,
+                                      const struct record *r)
 {
     for (unsigned key = 0; r->key != 0 && key < KEYS; key++) {
         struct record now;
         if (key >= KEY_OF_OWN_VOLUME && volume_secret(c->host, key) == 0)
             continue;
-        if (!digest_password(c->host, credentials_of(c->host, u), key, &now))
+        if (!digest_password(c->host, credentials, key, &now))
             return no_memory;
         if (key == KEY_OF_NAME && now.hashed == r->hashed)
             return NULL;
         if (now.key == r->key)
             return now.password == r->password ? NULL : "its user has another password";
     }
-    c->incomplete |= r->key != 0 || credentials_of(c->host, u).secret.len > 0;
+    c->incomplete |= r->key != 0 || credentials.secret.len > 0;
     return NULL;
+}
+
+/* The password of the login may now be either of the user's. */
+static const char *check_password(struct login_record_check *c, const struct user *u, const struct record *r)
+{
+    const char *reason = check_one_password(c, credentials_of(c->host, u, false), r);
+    return reason != NULL && u != NULL && u->second_password.len > 0
+               ? check_one_password(c, credentials_of(c->host, u, true), r)
+               : reason;
 }
 
 static bool may_publish(const struct user *u, slice subject)
@@ -415,7 +425,7 @@ static bool is_of_earlier_release(const struct login_record_check *c, const stru
         const struct user *u = accounts_user(accounts_now(&c->host->accounts), c->user, false);
         return u != NULL && u->account == c->account;
     }
-    const struct credentials single = credentials_of(c->host, NULL);
+    const struct credentials single = credentials_of(c->host, NULL, false);
     return single.secret.len > 0 && (single.name.len == 0 || slice_eq(single.name, c->user));
 }
 

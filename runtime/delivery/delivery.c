@@ -10,6 +10,7 @@
 #include "delivery/peers.h"
 #include "delivery/receivers.h"
 #include "delivery/reply_notes.h"
+#include "delivery/stray_inbox.h"
 #include "delivery/mapped_reply.h"
 
 #include <stdlib.h>
@@ -126,7 +127,7 @@ static enum delivery_verdict serve(struct delivery *d, struct origin *from, stru
 {
     struct delivery_service *s = (struct delivery_service *)sub->target;
     d->served = sub;
-    return s->take(s, d, from, m);
+    return is_stray_inbox(sub, m->subject) ? DELIVERY_NO : s->take(s, d, from, m);
 }
 
 const struct delivery_ops delivery_service_ops = {.take = serve};

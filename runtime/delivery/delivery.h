@@ -265,10 +265,13 @@ struct delivery_publisher {
     bool (*allows)(void *ctx, slice subject);
     void *ctx;
     bool ignores_targets; /* hardening.check_targets is false */
+    bool hides_stored;    /* Its subscribe deny list covers stored messages. */
 };
 
 /* DELIVERY_CAPTURE_UNKNOWN: this server does not know all streams of its cluster. */
 enum delivery_capture { DELIVERY_NOT_CAPTURED, DELIVERY_CAPTURED, DELIVERY_CAPTURE_UNKNOWN };
+
+enum { DELIVERY_FINDINGS = 4096 };
 
 /* The state that all loops share. It is set up before they start. */
 struct delivery_host {
@@ -316,6 +319,9 @@ struct delivery_host {
     void *put_server_ctx;
     struct delivery *per_loop; /* by net_loop.slot */
     unsigned count;
+    /* For rehearsal.h: the number of reported messages, and hashes of the findings that were logged. */
+    _Atomic uint64_t rehearsed;
+    _Atomic uint32_t findings[DELIVERY_FINDINGS];
 };
 
 /* The imports that the current message passes on this side of a leaf connection (leaf_imports.c). */

@@ -11,7 +11,7 @@
 
 static bool is_denied(const struct permissions *p, slice stored, slice queue, struct codec_out *shown)
 {
-    if (stored.len > 0 && permissions_deliver(p, stored, queue))
+    if (stored.len > 0 && !permissions_hides_stored(p, stored, queue))
         return false;
     codec_out_put(shown, slice_first(stored, shown->cap));
     return true;

@@ -5,6 +5,7 @@
 #include "delivery/mqtt_copy.h"
 #include "delivery/msg_trace_request.h"
 #include "delivery/peers.h"
+#include "delivery/stray_inbox.h"
 
 #include <assert.h>
 #include <string.h>
@@ -132,6 +133,12 @@ static size_t offer(struct delivery *d, struct origin *from, struct sub *sub, st
         return forward(d, from, (struct delivery_peer *)sub->target, run);
     if (delivery_kind(sub) != DELIVERY_SERVICE)
         return d->ops[delivery_kind(sub)]->take_run(d, from, sub, run);
+    for (size_t i = 0; sub_subject(sub).ptr[0] == '*' && i < run.count; i++) {
+        if (is_stray_inbox(sub, run.items[i].subject))
+            run.count = i;
+    }
+    if (run.count == 0)
+        return 0;
     struct delivery_service *service = (struct delivery_service *)sub->target;
     d->served = sub;
     if (service->take_run == NULL) {

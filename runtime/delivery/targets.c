@@ -1,11 +1,13 @@
 /* Finds the targets in a message, and applies the rules of targets_rules.c to them. */
 #include "account/grants.h"
 #include "account/reply_prefix.h"
+#include "delivery/rehearsal.h"
 #include "delivery/stamp_lines.h"
 #include "delivery/targets_private.h"
 #include "store/format/hash.h"
 
 #include <midge/headers.h>
+#include <midge/json.h>
 #include <stdio.h>
 
 #define DEAD_LETTER "Midge-Dead-Letter-"
@@ -32,9 +34,8 @@ bool targets_are_in_headers(slice hdr)
 }
 
 /* Grants and OIDC tokens are midge's own, so no program relies on their checks being off. */
-static void set_levels(struct targets_check *c)
+static void set_levels(struct targets_check *c, const struct hardening *h)
 {
-    const struct hardening *h = c->hardening;
     const bool has_grants = permissions_have_grants(c->permissions),
                has_token = principal_oidc_login(c->principal) != NULL;
     c->targets = h->check_targets || has_grants || (has_token && c->leaf_subject.len == 0) ? TARGETS_STRICT
@@ -98,12 +99,8 @@ static bool allows_headers(struct targets_check *c, slice hdr)
     return targets_may_reply_on(c, topic, false) && may_schedule(c, hdr);
 }
 
-bool targets_allowed(struct targets_check *c, const struct message *m)
+static bool passes(struct targets_check *c, const struct message *m)
 {
-    c->permissions = c->principal->perms;
-    c->share = account_share(c->principal->account);
-    c->subject = m->subject;
-    set_levels(c);
     if ((targets_are_in_headers(m->hdr) && !allows_headers(c, m->hdr)) || !passes_rules_of_grants(c, m) ||
         ((c->targets != TARGETS_UNCHECKED || c->reads != TARGETS_UNCHECKED) && !targets_allow_request(c, m)))
         return false;
@@ -112,6 +109,74 @@ bool targets_allowed(struct targets_check *c, const struct message *m)
         return true;
     c->drops_reply = c->leaf_subject.len > 0 && c->targets == TARGETS_DEFAULT;
     return c->drops_reply;
+}
+
+/* Checks a message that has passed again, by the default rules in the place of those that are off. */
+static __attribute__((noinline)) void rehearse(const struct targets_check *real, const struct message *m,
+                                               const struct hardening *defaults)
+{
+    struct targets_check c = *real;
+    c.can_wait = c.skips_memo = c.drops_reply = false;
+    c.skips_peers = true;
+    c.referral = NULL;
+    set_levels(&c, defaults);
+    if ((!passes(&c, m) || c.drops_reply) && !c.is_not_found && !real->drops_reply)
+        rehearsal_report(c.delivery->host,
+                         &(struct rehearsal_finding){c.principal->account, c.permissions, c.user, c.label,
+                                                     c.refusal, c.key, c.refusal + c.target_len});
+}
+
+bool targets_allowed(struct targets_check *c, const struct message *m)
+{
+    struct hardening defaults = *c->hardening;
+    defaults.ignore_targets = defaults.ignore_reads = false;
+    c->permissions = c->principal->perms;
+    c->share = account_share(c->principal->account);
+    c->subject = m->subject;
+    set_levels(c, c->hardening);
+    c->skips_memo = c->hardening->ignore_targets || c->hardening->ignore_reads;
+    if (!passes(c, m))
+        return false;
+    if (c->skips_memo && c->label != NULL)
+        rehearse(c, m, &defaults);
+    return true;
+}
+
+struct message targets_put_answer(const struct targets_check *c, uint8_t room[TARGETS_ANSWER_MAX])
+{
+    char text[TARGETS_REFUSAL_MAX + 64];
+    struct codec_out out = codec_out_on(room, TARGETS_ANSWER_MAX);
+    snprintf(text, sizeof text, "Permissions Violation: %s", c->refusal);
+    if (c->reply_type == NULL) {
+        codec_headers_begin(&out, 403, slice_str(text));
+        codec_headers_end(&out);
+        return (struct message){.hdr = codec_out_slice(&out)};
+    }
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    codec_json_object(&w);
+    codec_json_put_string(&w, "type", slice_str(c->reply_type));
+    codec_json_key(&w, SLICE_LIT("error"));
+    codec_json_object(&w);
+    codec_json_put_int(&w, "code", c->is_not_found ? 404 : 403);
+    codec_json_put_int(&w, "err_code", c->is_not_found ? 10059 : 10003);
+    codec_json_put_string(&w, "description", slice_str(c->is_not_found ? "stream not found" : text));
+    codec_json_object_end(&w);
+    codec_json_object_end(&w);
+    return (struct message){.data = codec_out_slice(&out)};
+}
+
+void targets_answer_inbox(const struct targets_check *c, slice reply)
+{
+    uint8_t room[TARGETS_ANSWER_MAX];
+    struct message_sizes sizes;
+    if (!slice_starts(reply, SLICE_LIT("_INBOX")) || !permissions_receive(c->permissions, reply, SLICE_EMPTY))
+        return;
+    struct message answer = targets_put_answer(c, room);
+    answer.subject = reply;
+    message_sizes(&answer, &sizes);
+    (void)delivery_publish(c->delivery, &(struct origin){.from = FROM_INTERNAL}, c->principal->account,
+                           &answer);
+    body_drop(answer.body);
 }
 
 /* ---- dead letters ---- */

@@ -50,7 +50,12 @@ struct targets_check {
     /* Receives the referred targets, and starts empty. The caller sets delivery.referral to it while it
      * publishes the message. With NULL, such targets are refused. */
     struct targets_referral *referral;
-    bool can_wait; /* The caller can repeat the check later (`must_wait`). */
+    bool can_wait;  /* The caller can repeat the check later (`must_wait`). */
+    int64_t waited; /* the nanoseconds since its first check of this message */
+    /* A message that passes is not checked again, so it uses up a reply subject that it passes on. */
+    bool is_last;
+    slice user;        /* These two name the publisher for rehearsal.h. */
+    const char *label; /* NULL: nothing is reported. */
 
     /* targets_allowed sets the other fields. */
     slice subject; /* of the message */
@@ -61,14 +66,29 @@ struct targets_check {
     /* A leaf node's message passes, but without its reply subject. A one-way link carries requests that the
      * leaf node answers itself, and the hub's subscribers must still get them. */
     bool drops_reply;
-    bool must_wait;   /* The refusal is for now: a peer has yet to tell of its streams (peer_streams.h). */
-    bool skips_peers; /* The target is a pattern for the memo, which covers only this server's knowledge. */
+    /* The refusal is for now: a peer has yet to tell of its streams (peer_streams.h), or the catalog may be
+     * about to get a new stream. */
+    bool must_wait;
+    bool skips_peers;   /* The check is for the memo or a rehearsal, and uses only this server's knowledge. */
+    bool skips_memo;    /* A rehearsal follows, and the memo must keep only what passes that. */
+    bool is_not_found;  /* The request is refused because its stream does not exist, which is no violation. */
+    bool is_answerable; /* The refused message is a request to the API (targets_put_answer). */
+    const char *reply_type;            /* of that request's JSON reply; NULL: its errors are statuses */
+    slice key;                         /* for rehearsal_finding.key; it points into `refusal` */
     char refusal[TARGETS_REFUSAL_MAX]; /* the target and the rule */
     size_t target_len;                 /* the bytes of `refusal` that name the target */
 };
 
 /* Returns whether the publisher may use every target of the message. If not, c->refusal says why. */
 bool targets_allowed(struct targets_check *c, const struct message *m);
+
+/* Returns the API error for a refused request with `is_answerable`, without its subject and sizes. It points
+ * into `room`. */
+enum { TARGETS_ANSWER_MAX = 6 * TARGETS_REFUSAL_MAX + 256 };
+struct message targets_put_answer(const struct targets_check *c, uint8_t room[TARGETS_ANSWER_MAX]);
+/* Publishes that error in the user's account, if the reply subject is an inbox that the user may subscribe
+ * to. */
+void targets_answer_inbox(const struct targets_check *c, slice reply);
 
 /* Returns whether a leaf node's message passes with the targets that its frame refers to this server. If not,
  * c->refusal says why. The leaf node's user need not have permissions. */
@@ -154,6 +174,12 @@ static inline bool targets_may_be_call(struct delivery *d, const struct principa
  * NULL. */
 bool targets_go_to_other_account(const struct share *share, slice subject);
 
+/* Returns whether the payload would make an ack a pull. */
+static inline bool targets_asks_for_next(slice data)
+{
+    return slice_starts(data, SLICE_LIT("+NXT"));
+}
+
 /* Returns whether the headers may name a target, or claim to be a dead letter's. */
 bool targets_are_in_headers(slice hdr);
 /* Returns whether the subject is one of those on which servers take replies and acks. */
@@ -162,16 +188,19 @@ bool targets_is_servers_inbox(slice subject);
 /* ---- for delivery_host.judge_request ---- */
 
 enum targets_call_kind {
-    TARGETS_CALL_STREAM, /* a create or an update */
+    TARGETS_CALL_CREATE,
+    TARGETS_CALL_UPDATE,
     TARGETS_CALL_CONSUMER,
     TARGETS_CALL_SNAPSHOT,
     TARGETS_CALL_RESTORE,
-    TARGETS_CALL_GET, /* a direct get, only of a user with a subscribe deny list */
-    TARGETS_CALL_PULL /* such a user's pull, only if it goes to a server that makes no surveys (receivers.h)
-                       */
+    /* The guard sees these only from a client with a subscribe deny list. */
+    TARGETS_CALL_DIRECT_GET,
+    TARGETS_CALL_GET,
+    TARGETS_CALL_PULL,
+    TARGETS_CALL_NEXT, /* an ack that is a pull, from any user; `rest` is the consumer's name */
 };
 
-/* A request that configures something. The slices are valid during the check. */
+/* A request that configures or reads something. The slices are valid during the check. */
 struct targets_call {
     enum targets_call_kind kind;
     slice stream, rest; /* from the subject; `rest` follows the stream's name, and may be empty */
@@ -200,11 +229,15 @@ bool targets_may_deliver(struct targets_check *, const char *what, slice pattern
                          bool administers);
 /* With grants, a consumer may deliver only to the user's inboxes. */
 bool targets_may_consume_on(struct targets_check *, const char *what, slice subject);
-/* The server reads the subjects for the user. With `renames`, it shows their messages under others. */
+/* The server reads the subjects for the user. With `renames`, it may show their messages under others. */
 bool targets_may_read(struct targets_check *, const char *what, slice pattern, bool renames,
                       bool administers);
-/* Returns whether no entry of the subscribe deny list overlaps the pattern. */
+/* Returns whether the subscribe deny list hides no subject of the pattern (permissions_find_hidden), and none
+ * is one on which the user may get messages that the list has yet to judge. */
 bool targets_may_see(struct targets_check *, const char *what, slice pattern, bool renames);
+/* Returns whether only subscribers get what JetStream sends to the subject, and no stream, mapping or import.
+ */
+bool targets_reach_only_clients(struct targets_check *, slice subject);
 
 /* ---- dead letters ---- */
 

@@ -1,6 +1,5 @@
 /* Finds the requests to the JetStream API among a user's messages. */
 #include "account/reply_prefix.h"
-#include "delivery/receivers.h"
 #include "delivery/targets_private.h"
 
 #include <midge/subject.h>
@@ -9,27 +8,36 @@
 #define API  SLICE_LIT("$JS.API")
 #define NEXT ".CONSUMER.MSG.NEXT."
 
+#define TYPE(name) "io.nats.jetstream.api.v1." name "_response"
+
 static const struct call_row {
-    const char *name;
+    slice name;
     enum targets_call_kind kind;
-} calls[] = {{".CONSUMER.CREATE.", TARGETS_CALL_CONSUMER},
-             {".CONSUMER.DURABLE.CREATE.", TARGETS_CALL_CONSUMER},
-             {".STREAM.CREATE.", TARGETS_CALL_STREAM},
-             {".STREAM.UPDATE.", TARGETS_CALL_STREAM},
-             {".STREAM.SNAPSHOT.", TARGETS_CALL_SNAPSHOT},
-             {".STREAM.RESTORE.", TARGETS_CALL_RESTORE}},
-  direct_get = {".DIRECT.GET.", TARGETS_CALL_GET};
+    const char *reply_type;
+} calls[] = {
+#define ROW(name, kind, type)                                   \
+    {                                                           \
+        {(const uint8_t *)(name), sizeof(name) - 1}, kind, type \
+    }
+    ROW(".DIRECT.GET.", TARGETS_CALL_DIRECT_GET, NULL),
+    ROW(NEXT, TARGETS_CALL_PULL, NULL),
+    ROW(".STREAM.MSG.GET.", TARGETS_CALL_GET, TYPE("stream_msg_get")),
+    ROW(".CONSUMER.CREATE.", TARGETS_CALL_CONSUMER, TYPE("consumer_create")),
+    ROW(".CONSUMER.DURABLE.CREATE.", TARGETS_CALL_CONSUMER, TYPE("consumer_create")),
+    ROW(".STREAM.CREATE.", TARGETS_CALL_CREATE, TYPE("stream_create")),
+    ROW(".STREAM.UPDATE.", TARGETS_CALL_UPDATE, TYPE("stream_update")),
+    ROW(".STREAM.SNAPSHOT.", TARGETS_CALL_SNAPSHOT, TYPE("stream_snapshot")),
+    ROW(".STREAM.RESTORE.", TARGETS_CALL_RESTORE, TYPE("stream_restore"))};
+enum { READING_CALLS = 3 }; /* the first rows */
 
 /* Returns the row of the call with which the text begins, or NULL. */
 static const struct call_row *row_of(slice text, bool with_gets)
 {
-    if (with_gets && slice_starts(text, slice_str(direct_get.name)))
-        return &direct_get;
-    if (!slice_starts(text, SLICE_LIT(".STREAM.")) &&
+    if (!with_gets && !slice_starts(text, SLICE_LIT(".STREAM.")) &&
         (!slice_starts(text, SLICE_LIT(".CONSUMER.")) || slice_starts(text, SLICE_LIT(NEXT))))
         return NULL;
-    for (size_t i = 0; i < sizeof calls / sizeof calls[0]; i++) {
-        if (slice_starts(text, slice_str(calls[i].name)))
+    for (size_t i = with_gets ? 0 : READING_CALLS; i < sizeof calls / sizeof calls[0]; i++) {
+        if (slice_starts(text, calls[i].name))
             return &calls[i];
     }
     return NULL;
@@ -59,7 +67,7 @@ static slice after_prefix(slice subject)
 struct found {
     slice call;             /* the end of its subject, such as ".STREAM.CREATE.S" */
     struct codec_out *copy; /* holds `call` if it has passed an import; NULL: the caller needs no text */
-    bool with_gets;         /* the input: a direct get counts as a call */
+    bool with_gets;         /* the input: gets and pulls count as calls */
     bool is_imported, is_uncertain;
 };
 
@@ -109,21 +117,9 @@ static bool find_call(struct delivery *d, struct account *a, slice subject, stru
     return f->call.len > 0 && goes_to_leaf(d, a, subject);
 }
 
-/* Returns "STREAM.CONSUMER" for a TARGETS_CALL_PULL to the account's own JetStream, and otherwise an empty
- * slice. */
-static slice pulled_from(struct delivery *d, const struct principal *p, slice subject)
-{
-    const slice pull = SLICE_LIT("$JS.API" NEXT);
-    return p->denies_reading && slice_starts(subject, pull) &&
-                   receivers_include_older_server(d, p->account, subject)
-               ? slice_from(subject, pull.len)
-               : SLICE_EMPTY;
-}
-
 bool targets_find_call(struct delivery *d, const struct principal *p, slice subject)
 {
-    return pulled_from(d, p, subject).len > 0 ||
-           find_call(d, p->account, subject, &(struct found){.with_gets = p->denies_reading});
+    return find_call(d, p->account, subject, &(struct found){.with_gets = p->denies_reading});
 }
 
 /* Returns the subject without the call, or an empty slice if a mapping or import has renamed the call. */
@@ -170,24 +166,36 @@ static bool judge(struct targets_check *c, const struct message *m, const struct
                                              permissions_have_grants(c->permissions) ? API : SLICE_EMPTY},
                                 .is_local = !f->is_imported && slice_eq(prefix, API),
                                 .is_uncertain = f->is_uncertain};
-    call.rest = slice_from(f->call, strlen(row->name));
+    call.rest = slice_from(f->call, row->name.len);
+    c->reply_type = row->reply_type;
     codec_subject_token(&call.rest, &call.stream);
     return c->delivery->host->judge_request(c, &call, m) &&
            (call.kind != TARGETS_CALL_RESTORE || may_restore_there(c, &call, m));
+}
+
+/* The ack subject does not tell the prefix of the consumer's API, so the request counts as a local one. */
+static bool judge_next(struct targets_check *c, const struct message *m, slice ack)
+{
+    enum { SHORT_ACK_TOKENS = 9 }; /* The long form has a domain and an account before the names. */
+    struct targets_call call = {.kind = TARGETS_CALL_NEXT, .prefixes = {API}, .is_local = true};
+    for (size_t i = codec_subject_scan(ack).tokens > SHORT_ACK_TOKENS ? 5 : 3; i > 0; i--)
+        codec_subject_token(&ack, &call.stream);
+    codec_subject_token(&ack, &call.rest);
+    c->reply_type = NULL;
+    return c->delivery->host->judge_request(c, &call, m);
 }
 
 bool targets_allow_request(struct targets_check *c, const struct message *m)
 {
     struct codec_out copy = {.grow = delivery_text_grow};
     struct found f = {.copy = &copy, .with_gets = c->principal->denies_reading && c->leaf_subject.len == 0};
-    struct targets_call pull = {.kind = TARGETS_CALL_PULL,
-                                .rest = pulled_from(c->delivery, c->principal, m->subject),
-                                .is_local = true};
-    if (f.with_gets && pull.rest.len > 0 && codec_subject_token(&pull.rest, &pull.stream) &&
-        !c->delivery->host->judge_request(c, &pull, m))
-        return false;
-    const bool allowed = !find_call(c->delivery, c->principal->account, m->subject, &f) || judge(c, m, &f);
+    const slice subject = reply_prefix_strip(m->subject);
+    const bool allowed =
+        m->reply.len > 0 && targets_asks_for_next(m->data) && slice_starts(subject, SLICE_LIT("$JS.ACK."))
+            ? judge_next(c, m, subject)
+            : !find_call(c->delivery, c->principal->account, m->subject, &f) || judge(c, m, &f);
     free(copy.ptr);
+    c->is_answerable = !allowed && m->reply.len > 0;
     return allowed;
 }
 

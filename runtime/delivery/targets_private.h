@@ -11,8 +11,8 @@ bool targets_may_reply_on(struct targets_check *, slice reply, bool by_jetstream
  * user with grants may not write all of that. */
 bool targets_may_empty_buckets(struct targets_check *, const char *what, slice pattern);
 
-/* targets_calls.c: passes a request that configures something to delivery_host.judge_request, and returns its
- * verdict. Returns true for any other message. */
+/* targets_calls.c: passes a request that configures or reads something to delivery_host.judge_request, and
+ * returns its verdict. Returns true for any other message. */
 bool targets_allow_request(struct targets_check *, const struct message *);
 /* Returns whether the message can ask a consumer for messages, under any prefix of the API. */
 bool targets_is_pull(const struct targets_check *, slice subject);

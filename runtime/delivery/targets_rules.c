@@ -23,17 +23,15 @@ bool targets_refuse(struct targets_check *c, const char *what, slice subject, co
     c->target_len = (size_t)snprintf(c->refusal, sizeof c->refusal, "%s \"%.*s\"", what,
                                      LOG_SLICE(slice_first(subject, PERMISSIONS_RULE_TEXT)));
     memcpy(c->refusal + c->target_len, ": ", 2);
+    /* Each request has another reply subject, but they have the same first token. */
+    const char *dot = strstr(what, "reply") != NULL ? memchr(c->refusal, '.', c->target_len) : NULL;
+    c->key = slice_make(c->refusal, dot != NULL ? (size_t)(dot - c->refusal) : c->target_len);
     va_start(args, rule);
     vsnprintf(c->refusal + c->target_len + 2, sizeof c->refusal - c->target_len - 2, rule, args);
     va_end(args);
     for (char *at = c->refusal; *at != '\0'; at++) /* A JSON string may have line breaks. */
         *at = (char)((uint8_t)*at < ' ' ? '?' : *at);
     return false;
-}
-
-static bool begins_with_wildcard(slice pattern)
-{
-    return slice_eq_str(pattern, ">") || slice_eq_str(pattern, "*") || slice_starts(pattern, SLICE_LIT("*."));
 }
 
 /* ---- publishing ---- */
@@ -136,7 +134,7 @@ static bool is_of_sender(const struct targets_check *c, const struct sub *s)
 /* Like delivery_host.captures, the checks ignore the subscribers that would take any inbox. */
 static bool takes_any_inbox(slice pattern, slice subject)
 {
-    return slice_eq_str(pattern, ">") || (subject.ptr[0] == '_' && begins_with_wildcard(pattern));
+    return slice_eq_str(pattern, ">") || (subject.ptr[0] == '_' && permissions_begins_with_wildcard(pattern));
 }
 
 /* Returns the verdict of the peers on their subscribers of the subject, as far as the catalog does not show
@@ -334,6 +332,15 @@ static bool is_mapped(const struct share *share, slice pattern)
     return false;
 }
 
+/* An inbox needs no check: a user with a deny list can neither store nor read stored inboxes. */
+bool targets_reach_only_clients(struct targets_check *c, slice subject)
+{
+    subject = reply_prefix_strip(subject);
+    return subject.len == 0 || slice_starts(subject, SLICE_LIT("_INBOX")) ||
+           (subject.ptr[0] != '$' && !api_guard_is_inbox(subject) && codec_subject_is_valid(subject) &&
+            (c->share == NULL || !is_mapped(c->share, subject)) && taker_of(c, subject, true) == NULL);
+}
+
 bool targets_allow_referred(struct targets_check *c, const struct origin *from, const struct message *m)
 {
     const char *taker = NULL;
@@ -389,7 +396,7 @@ static void remember(struct targets_check *c, slice reply)
 {
     /* The strict rule for pulls differs from that for other requests, under any prefix of the API. */
     const bool needs_inbox = permissions_have_grants(c->permissions);
-    if (c->share == NULL || reply.ptr[0] == '$' || permissions_reserved_reply(reply) ||
+    if (c->skips_memo || c->share == NULL || reply.ptr[0] == '$' || permissions_reserved_reply(reply) ||
         !codec_subject_is_literal(reply) || (needs_inbox && !is_own_inbox(c, reply)) ||
         targets_memo_has(c->delivery, c->principal->reply_memo, c->share, reply))
         return;
@@ -407,18 +414,29 @@ static void remember(struct targets_check *c, slice reply)
         (void)note_replies(c, reply, 0, stamp); /* Without a memo, the next reply is checked again. */
 }
 
+/* A router passes on the reply subject of a request that it may answer, or an inbox that it has received. */
+static bool is_passed_on(struct targets_check *c, slice reply, bool by_jetstream)
+{
+    struct outbox *o = &c->conn->out;
+    const int64_t now = c->conn->loop->now;
+    return slice_eq(reply, c->subject) || principal_may_respond(c->principal, o, reply, now, false) ||
+           (slice_starts(reply, SLICE_LIT("_INBOX")) &&
+            principal_may_forward(c->principal, o, reply, now, false) &&
+            taker_of(c, reply, by_jetstream) == NULL &&
+            principal_may_forward(c->principal, o, reply, now, c->is_last));
+}
+
 bool targets_may_reply_on(struct targets_check *c, slice reply, bool by_jetstream)
 {
     if (reply.len == 0)
         return true;
     if (c->targets != TARGETS_UNCHECKED) {
-        /* A router passes on the reply subject of a request that it may answer. */
-        if (c->targets == TARGETS_DEFAULT &&
-            principal_may_respond(c->principal, &c->conn->out, reply, c->conn->loop->now, false))
+        if (c->targets == TARGETS_DEFAULT && !is_own_inbox(c, reply) && is_passed_on(c, reply, by_jetstream))
             return true;
         const struct reply_memo *k = c->principal->reply_memo;
         if (!by_jetstream && targets_memo_has(c->delivery, k, c->share, reply) &&
-            ask_peers(c, reply, (k->unknown_links & 1u << DELIVERY_ROUTE) == 0) <= PEER_UNKNOWN)
+            (c->skips_peers ||
+             ask_peers(c, reply, (k->unknown_links & 1u << DELIVERY_ROUTE) == 0) <= PEER_UNKNOWN))
             return true;
         if (!may_receive_on(c, "reply", reply, SLICE_EMPTY, by_jetstream, false))
             return false;
@@ -427,29 +445,25 @@ bool targets_may_reply_on(struct targets_check *c, slice reply, bool by_jetstrea
             !account_mappings_all(c->share->mappings, reply, may_receive_mapped, c))
             return c->refusal[0] == '\0' && targets_refuse(c, "mapped reply", reply, "it is too long");
     }
+    const bool skips_peers = c->skips_peers;
     c->skips_peers = true;
     remember(c, reply);
-    c->skips_peers = false;
+    c->skips_peers = skips_peers;
     return true;
 }
 
 /* ---- reading ---- */
 
-/* A leading wildcard stands for an application's token, so the servers' own subjects are not meant. If one of
- * their messages is stored all the same, the deny entry still withholds it, unless it is renamed. Their
- * second tokens begin with a capital or an underscore. */
-static bool spares_servers_subjects(slice pattern, bool renames)
-{
-    return begins_with_wildcard(pattern) &&
-           (!renames || (pattern.len > 2 && pattern.ptr[2] >= 'a' && pattern.ptr[2] <= 'z'));
-}
-
 bool targets_may_see(struct targets_check *c, const char *what, slice pattern, bool renames)
 {
-    const slice deny =
-        permissions_find_deny(c->permissions, false, pattern, spares_servers_subjects(pattern, renames));
-    return deny.len == 0 ||
-           targets_refuse(c, what, pattern, READS "subscribe has the deny entry \"%.*s\"", LOG_SLICE(deny));
+    const struct permissions *p = c->permissions;
+    const slice deny = permissions_find_hidden(p, pattern, !renames);
+    if (deny.len > 0)
+        return targets_refuse(c, what, pattern, READS "subscribe has the deny entry \"%.*s\"",
+                              LOG_SLICE(deny));
+    return !permissions_deny_data(p) || !permissions_overlap_replies(p, pattern) ||
+           targets_refuse(c, what, pattern,
+                          READS "a user with deny entries may not store its reply_subjects");
 }
 
 static bool may_subscribe_to_all(const struct permissions *p, slice pattern)
@@ -465,31 +479,33 @@ static bool takes_foreign_replies(const struct targets_check *c, slice pattern)
     char text[SUBJECT_MAX];
     struct codec_out inboxes = codec_out_on(text, sizeof text);
     if (api_guard_is_inbox(pattern) || slice_starts(pattern, SLICE_LIT("_GR_.")))
-        return !permissions_subscribe(c->permissions, pattern, SLICE_EMPTY) ||
-               !may_subscribe(c, pattern, SLICE_EMPTY);
+        return permissions_guard_inbox(c->permissions, pattern) || !may_subscribe(c, pattern, SLICE_EMPTY);
     const slice rest = slice_eq_str(pattern, ">") ? pattern : slice_from(pattern, 2);
-    if (!begins_with_wildcard(pattern) || !begins_with_wildcard(rest))
+    if (!permissions_begins_with_wildcard(pattern) || !permissions_begins_with_wildcard(rest))
         return false;
     codec_out_put(&inboxes, SLICE_LIT("_INBOX."));
     codec_out_put(&inboxes, rest);
-    return !codec_out_ok(&inboxes) || !may_subscribe(c, codec_out_slice(&inboxes), SLICE_EMPTY);
+    return !codec_out_ok(&inboxes) || permissions_guard_inbox(c->permissions, codec_out_slice(&inboxes)) ||
+           !may_subscribe(c, codec_out_slice(&inboxes), SLICE_EMPTY);
 }
 
 bool targets_may_read(struct targets_check *c, const char *what, slice pattern, bool renames,
                       bool administers)
 {
     const struct permissions *p = c->permissions;
+    if (takes_foreign_replies(c, pattern))
+        return targets_refuse(c, what, pattern,
+                              READS
+                              "it includes inboxes, so it needs an entry in subscribe for that prefix of "
+                              "inboxes, or a user who may subscribe to everything");
     if (!targets_may_see(c, what, pattern, renames))
         return false;
     if (c->reads == TARGETS_STRICT)
         return (codec_subject_is_valid(pattern) && may_subscribe_to_all(p, pattern)) ||
                targets_refuse(c, what, pattern, READS "it needs an entry in subscribe that covers it");
-    if (takes_foreign_replies(c, pattern))
-        return targets_refuse(c, what, pattern,
-                              READS "it includes inboxes, so it needs an entry in subscribe that covers it");
     if (administers || !permissions_exceeds_allow(p, pattern, SLICE_EMPTY) ||
         (permissions_publish_allow_covers(p, pattern) &&
-         permissions_find_deny(p, true, pattern, begins_with_wildcard(pattern)).len == 0))
+         permissions_find_deny(p, true, pattern, permissions_begins_with_wildcard(pattern)).len == 0))
         return true;
     return targets_refuse(c, what, pattern, READS "it needs an entry in subscribe or publish that covers it");
 }

@@ -213,7 +213,11 @@ static bool on_reply(struct internal_sub *box, const struct internal_msg *m)
     const struct http *h = http_of(c);
     if (h->phase != HTTP_WAITING || !slice_eq(m->subject, reply_subject(h)))
         return true;
-    if (m->data.len == 0 && slice_starts(m->hdr, SLICE_LIT("NATS/1.0 503")))
+    const struct message reply = {.subject = m->subject, .shown = m->shown, .hdr = m->hdr, .data = m->data};
+    if (client_withholds_stored(c, client_delivery(c), SLICE_EMPTY, &reply))
+        http_refuse(c, (struct http_response){.status = 403},
+                    "the reply is a stored message whose subject the user's subscribe list denies");
+    else if (m->data.len == 0 && slice_starts(m->hdr, SLICE_LIT("NATS/1.0 503")))
         on_no_responders(c, false);
     else if (h->request.mode == HTTP_STORE)
         on_ack(c, m->data);

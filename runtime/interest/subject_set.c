@@ -11,13 +11,12 @@
 
 struct queue_entry {
     struct queue_entry *next;
-    size_t len;
-    uint8_t name[];
+    const struct entry *entry;
 };
 
 /* What ends at a node. */
 struct ends {
-    bool plain;
+    const struct entry *plain;
     struct queue_entry *queues;
 };
 
@@ -40,7 +39,7 @@ struct entry {
 
 struct subject_set {
     struct node *root;
-    struct entry *entries; /* the list as it was given, for overlaps */
+    struct entry *entries; /* the list as it was given */
 };
 
 static struct node *node_new(slice token)
@@ -147,16 +146,14 @@ void subject_set_free(struct subject_set *set)
     free(set);
 }
 
-static void ends_add(struct ends *e, slice queue)
+static void ends_add(struct ends *e, const struct entry *entry)
 {
-    if (queue.len == 0) {
-        e->plain = true;
+    if (entry->queue_len == 0) {
+        e->plain = entry;
         return;
     }
-    struct queue_entry *q = must_malloc(sizeof(*q) + queue.len);
-    q->len = queue.len;
-    memcpy(q->name, queue.ptr, queue.len);
-    q->next = e->queues;
+    struct queue_entry *q = must_malloc(sizeof(*q));
+    *q = (struct queue_entry){e->queues, entry};
     e->queues = q;
 }
 
@@ -186,12 +183,13 @@ int subject_set_add(struct subject_set *set, slice pattern, slice queue)
             n = child_make(n, token);
     }
     list_add(set, pattern, queue);
-    ends_add(rest ? &n->rest : &n->here, queue);
+    ends_add(rest ? &n->rest : &n->here, set->entries);
     return 0;
 }
 
-static bool queue_matches(slice queue, slice pattern)
+static bool queue_matches(slice queue, const struct entry *e)
 {
+    const slice pattern = slice_make(e->bytes + e->subject_len, e->queue_len);
     slice asked = shared_queue_name(queue);
     return slice_eq(asked, pattern) ||
            (codec_subject_has_wildcard(pattern) && codec_subject_subset(asked, pattern));
@@ -199,10 +197,10 @@ static bool queue_matches(slice queue, slice pattern)
 
 static void ends_ask(const struct ends *e, slice queue, struct subject_set_hit *hit)
 {
-    hit->plain = hit->plain || e->plain;
+    hit->plain = hit->plain || e->plain != NULL;
     for (const struct queue_entry *q = e->queues; q != NULL; q = q->next) {
         hit->queued = true;
-        hit->queue_match = hit->queue_match || queue_matches(queue, slice_make(q->name, q->len));
+        hit->queue_match = hit->queue_match || queue_matches(queue, q->entry);
     }
 }
 
@@ -234,8 +232,7 @@ struct subject_set_hit subject_set_ask(const struct subject_set *set, slice subj
 
 static bool applies_to_queue(const struct entry *e, slice queue)
 {
-    return e->queue_len == 0 ||
-           (queue.len > 0 && queue_matches(queue, slice_make(e->bytes + e->subject_len, e->queue_len)));
+    return e->queue_len == 0 || (queue.len > 0 && queue_matches(queue, e));
 }
 
 void subject_set_put(const struct subject_set *set, slice queue, struct codec_out *out)
@@ -259,9 +256,48 @@ slice subject_set_find_if(const struct subject_set *set, slice subject, slice qu
     return SLICE_EMPTY;
 }
 
+static const struct entry *ends_find(const struct ends *e, slice queue)
+{
+    for (const struct queue_entry *q = e->queues; e->plain == NULL && queue.len > 0 && q != NULL;
+         q = q->next) {
+        if (queue_matches(queue, q->entry))
+            return q->entry;
+    }
+    return e->plain;
+}
+
+/* `is_open` says that a ">" of the pattern has matched the node's token, so that all entries from here on
+ * overlap it. The recursion is bounded like that of node_ask. */
+static const struct entry *node_overlap(const struct node *n, slice rest, bool is_open, slice queue)
+{
+    slice token = SLICE_EMPTY;
+    const bool more = !is_open && codec_subject_token(&rest, &token);
+    const struct entry *e = ends_find(more ? &n->rest : &n->here, queue);
+    if (e == NULL && is_open)
+        e = ends_find(&n->rest, queue);
+    if (e != NULL || (!more && !is_open))
+        return e;
+    is_open = is_open || token_is_gt(token);
+    size_t at = 0, end = n->count;
+    if (!is_open && !token_is_star(token)) {
+        bool found;
+        at = child_at(n, token, &found);
+        end = at + found;
+    }
+    for (; e == NULL && at < end; at++)
+        e = node_overlap(n->children[at], rest, is_open, queue);
+    return e == NULL && n->star != NULL ? node_overlap(n->star, rest, is_open, queue) : e;
+}
+
+slice subject_set_find_overlap(const struct subject_set *set, slice pattern, slice queue)
+{
+    const struct entry *e = node_overlap(set->root, pattern, false, queue);
+    return e == NULL ? SLICE_EMPTY : slice_make(e->bytes, e->subject_len);
+}
+
 bool subject_set_overlaps(const struct subject_set *set, slice pattern, slice queue)
 {
-    return subject_set_find_if(set, pattern, queue, codec_subject_collide).len > 0;
+    return node_overlap(set->root, pattern, false, queue) != NULL;
 }
 
 slice subject_set_find(const struct subject_set *set, slice subject, slice queue)

@@ -33,8 +33,10 @@ struct subject_set_hit {
 struct subject_set_hit subject_set_ask(const struct subject_set *set, slice subject, slice queue);
 
 /* Is there an entry that has a literal in common with the pattern? Entries with a queue count only when
- * `queue` is not empty and matches theirs. Walks the whole list. */
+ * `queue` is not empty and matches theirs. Only a wildcard of the pattern makes it visit several entries. */
 bool subject_set_overlaps(const struct subject_set *set, slice pattern, slice queue);
+/* Returns the pattern of such an entry, or an empty slice. The set owns it. */
+slice subject_set_find_overlap(const struct subject_set *set, slice pattern, slice queue);
 
 /* Returns whether one entry matches every subject of the pattern. Queues count as in subject_set_overlaps. */
 bool subject_set_covers(const struct subject_set *set, slice pattern, slice queue);

@@ -356,19 +356,20 @@ static void compare_list(struct compare *c, const char *key, const struct opt_li
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: %s", key);
 }
 
-static slice check_level(bool is_strict, bool is_off)
+static const char *check_level(bool is_strict, bool is_off)
 {
-    return slice_str(is_strict ? "true" : is_off ? "false" : "unset");
+    return is_strict ? "true" : is_off ? "false" : "unset";
 }
 
 static void compare_guards(struct compare *c)
 {
-    /* The rows of these two keys hold only whether they are true. */
     const struct hardening *a = &c->a->hardening, *b = &c->b->hardening;
-    fixed_text(c, "hardening.check_targets", check_level(a->check_targets, a->ignore_targets),
-               check_level(b->check_targets, b->ignore_targets));
-    fixed_text(c, "hardening.check_reads", check_level(a->check_reads, a->ignore_reads),
-               check_level(b->check_reads, b->ignore_reads));
+    if (a->check_targets != b->check_targets || a->ignore_targets != b->ignore_targets)
+        changed(c, OPTIONS_AREA_CLIENTS, "Reloaded: hardening.check_targets = %s",
+                check_level(b->check_targets, b->ignore_targets));
+    if (a->check_reads != b->check_reads || a->ignore_reads != b->ignore_reads)
+        changed(c, OPTIONS_AREA_CLIENTS, "Reloaded: hardening.check_reads = %s",
+                check_level(b->check_reads, b->ignore_reads));
     compare_list(c, "proxy_protocol_from", &c->a->proxy_senders, &c->b->proxy_senders);
     compare_list(c, "dead_letter_subjects", &c->a->dead_letter_subjects, &c->b->dead_letter_subjects);
 }

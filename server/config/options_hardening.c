@@ -37,14 +37,16 @@ static bool set_check_reads(struct opt_reader *r, void *into, const struct cfg_e
 static const struct opt_key keys[] = {
     OPT_KEY(
         "check_targets", OPT_FIELD_SET(OPT_BOOL, check_targets, set_check_targets),
-        OPT_UNSET("the default rules"), OPT_RESTART("hardening.check_targets"),
+        OPT_UNSET("the default rules"), OPT_LIVE,
         "How permissions apply to reply, deliver, republish and schedule subjects. With `true` they need the "
-        "publish permission, also for administrators. With `false` they are not checked."),
+        "publish permission, also for administrators. With `false` the server only "
+        "[reports](security.md#rehearse-a-move) what it would refuse."),
     OPT_KEY(
         "check_reads", OPT_FIELD_SET(OPT_BOOL, check_reads, set_check_reads), OPT_UNSET("the default rules"),
-        OPT_RESTART("hardening.check_reads"),
+        OPT_LIVE,
         "How permissions apply to the subjects and origins of a stream. With `true` its subjects need the "
-        "subscribe permission, also for administrators. With `false` they are not checked."),
+        "subscribe permission, also for administrators. With `false` the server only "
+        "[reports](security.md#rehearse-a-move) what it would refuse."),
     OPT_RETIRED("refuse_empty_lists"),
     SWITCH(require_callout_permissions,
            "Refuse a user of the configured auth callout whose JWT has no permissions."),

@@ -1,13 +1,12 @@
 /* The notices of -t about what the server does for a user (docs/security.md), and about quotas. */
 #include "server/config/options_read_private.h"
 
-#include <stdlib.h>
-
 #define SEE " (docs/security.md)"
 
 static bool may_call_some(const struct permissions *p, const char *local, const char *in_domain)
 {
-    return permissions_publish_some(p, slice_str(local)) || permissions_publish_some(p, slice_str(in_domain));
+    return permissions_publish_some(p, slice_str(local)) ||
+           permissions_call_some_domain(p, slice_str(in_domain));
 }
 #define MAY_CALL_SOME(p, call) may_call_some(p, "$JS.API." call, "$JS.*.API." call)
 
@@ -23,7 +22,8 @@ static void note_replies(struct opt_reader *r, const char *name, const struct pe
         !permissions_receive(p, inbox, SLICE_EMPTY) && permissions_inbox_prefix(p).len == 0)
         opt_notice(r, NULL,
                    "user %s may name only reply subjects that it may subscribe or publish to: if it sends "
-                   "requests, add its inbox to subscribe",
+                   "requests, its inbox needs an entry in subscribe, and one in reply_subjects if a stream "
+                   "captures it",
                    name);
 }
 
@@ -37,8 +37,8 @@ static void note_streams(struct opt_reader *r, const char *name, const struct pe
                              is_allowed_for_any_name(p, SLICE_LIT("$JS.API.STREAM.UPDATE.*"));
     const bool configures = MAY_CALL_SOME(p, "STREAM.CREATE.*") || MAY_CALL_SOME(p, "STREAM.UPDATE.*") ||
                             MAY_CALL_SOME(p, "STREAM.RESTORE.*");
-    if (administers &&
-        ((checks_targets && permissions_forbids_some(p)) || (checks_reads && permissions_deny_reading(p))))
+    if (administers && ((checks_targets && permissions_find_deny(p, true, SLICE_LIT(">"), true).len > 0) ||
+                        (checks_reads && permissions_deny_data(p))))
         opt_notice(
             r, NULL,
             "the deny entries of user %s also apply to the streams and consumers that it configures" SEE,
@@ -49,7 +49,8 @@ static void note_streams(struct opt_reader *r, const char *name, const struct pe
             "user %s may give a stream only the subjects, origins and destinations that its lists allow: "
             "add those to publish" SEE,
             name);
-    if (!administers && checks_targets &&
+    /* A user who acknowledges messages creates its consumers for itself. */
+    if (!administers && checks_targets && !permissions_publish_some(p, SLICE_LIT("$JS.ACK.>")) &&
         (MAY_CALL_SOME(p, "CONSUMER.CREATE.>") || MAY_CALL_SOME(p, "CONSUMER.DURABLE.CREATE.>")))
         opt_notice(
             r, NULL,
@@ -58,43 +59,12 @@ static void note_streams(struct opt_reader *r, const char *name, const struct pe
             name);
 }
 
-/* Returns true if the entry's second token is one of JetStream's own words, and so names no domain. */
-static bool is_beside_api(slice entry)
-{
-    static const char *const prefixes[] = {"$JS.ACK.", "$JS.FC.", "$JS.EVENT.", "$JS.SNAPSHOT."};
-    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
-        if (slice_starts(entry, slice_str(prefixes[i])))
-            return true;
-    }
-    return false;
-}
-
-/* Compiles the lists without such entries, which would otherwise pass for the API of a domain. Returns NULL
- * as permissions_new does. */
-static struct permissions *compile_for_notices(const struct permissions_config *all)
-{
-    const struct permission_list *allow = &all->publish.allow;
-    struct permission_entry *kept = calloc(allow->count + 1, sizeof *kept);
-    struct permissions_config rest = *all;
-    if (kept == NULL)
-        return NULL;
-    rest.publish.allow = (struct permission_list){kept, 0};
-    rest.publish.restricted |= allow->count > 0;
-    for (size_t i = 0; i < allow->count; i++) {
-        if (!is_beside_api(allow->items[i].subject))
-            kept[rest.publish.allow.count++] = allow->items[i];
-    }
-    struct permissions *p = permissions_new(&rest, NULL);
-    free(kept);
-    return p;
-}
-
 static void note_user(struct opt_reader *r, const struct user_config *u, bool reaches_streams)
 {
     const struct hardening *h = &r->o->hardening;
     const bool has_grants = u->permissions->has_grants;
     const char *name = opt_quote(r, u->user.len > 0 ? u->user : u->nkey);
-    struct permissions *p = compile_for_notices(u->permissions);
+    struct permissions *p = permissions_new(u->permissions, NULL);
     if (p ==
         NULL) /* The server reports an invalid entry, or the lack of memory, when it compiles the lists. */
         return;
@@ -103,13 +73,16 @@ static void note_user(struct opt_reader *r, const struct user_config *u, bool re
     if (!has_grants && reaches_streams)
         note_streams(r, name, p);
     if (reaches_streams && (has_grants || !h->ignore_reads) && u->permissions->subscribe.deny.count > 0 &&
-        MAY_CALL_SOME(p, ">"))
+        permissions_deny_data(p) && MAY_CALL_SOME(p, ">"))
         opt_notice(
             r, NULL,
-            "the subscribe deny entries of user %s also withhold the stored messages that it pulls or gets: "
-            "use an allow list instead if it needs them",
+            "the subscribe deny entries of user %s also withhold the stored messages that it pulls or gets, "
+            "and its consumers, mirrors and sources need filters that leave them out: use an allow list "
+            "instead "
+            "if it needs them" SEE,
             name);
-    if (permissions_guard_inbox(p, SLICE_LIT("_INBOX.>")))
+    if (has_grants && permissions_guard_inbox(p, SLICE_LIT("_INBOX.>")) &&
+        permissions_receive(p, SLICE_LIT("_INBOX.>"), SLICE_EMPTY))
         opt_notice(
             r, NULL,
             "user %s has grants, so its subscriptions in _INBOX need a literal second token: give it an "

@@ -102,12 +102,31 @@ static bool set_rate_limit(struct opt_reader *r, void *into, const struct cfg_en
     return opt_read_rate_limit(r, e, &((struct user_config *)into)->rate);
 }
 
+static bool set_password(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    struct user_config *u = into;
+    u->second_password = SLICE_EMPTY;
+    if (e->value->type != CFG_LIST)
+        return opt_string(r, e->value, &u->password);
+    slice *const passwords[] = {&u->password, &u->second_password};
+    bool is_valid = e->value->list->count == 1 || e->value->list->count == 2;
+    for (size_t i = 0; is_valid && i < e->value->list->count; i++) {
+        const struct cfg_value *item = e->value->list->items[i];
+        is_valid = item->type == CFG_STRING && opt_string(r, item, passwords[i]) && passwords[i]->len > 0;
+    }
+    if (!is_valid)
+        opt_error(r, e->value, "a list of passwords must have one or two strings, and none may be empty");
+    return is_valid;
+}
+
 #define OPT_OWNER struct user_config
 static const struct opt_key user_keys[] = {
     OPT_KEY("user username", OPT_FIELD(OPT_STRING, user), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "User name. With `verify_and_map`, a name from the client's certificate."),
-    OPT_KEY("password pass", OPT_FIELD(OPT_SECRET, password), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
-            "Password, in plain text or as a bcrypt hash."),
+    OPT_KEY("password pass", OPT_FIELD_SET(OPT_SECRET, password, set_password), OPT_NONE,
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
+            "Password, in plain text or as a bcrypt hash. midge also takes a list of two, to [replace "
+            "one](security.md#replace-a-password)."),
     OPT_KEY("nkey", OPT_FIELD(OPT_STRING, nkey), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "Public user nkey, instead of a name and password."),
     OPT_KEY("permissions permission authorization", OPT_BLOCK("block", set_permissions, opt_permission_block),

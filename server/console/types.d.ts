@@ -109,7 +109,7 @@ interface Job {
     stream_seq: Int;
     subject?: string;
     stored?: string;
-    state: 'with_worker' | 'due' | 'delayed' | 'exhausted' | 'awaits_key' | 'awaits_dead_letter' | 'held';
+    state: 'with_worker' | 'due' | 'delayed' | 'exhausted' | 'awaits_key' | 'awaits_dead_letter' | 'held' | 'withheld';
     deliveries: number;
     since?: string;
     worker?: JobWorker;

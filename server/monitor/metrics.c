@@ -181,6 +181,9 @@ static void put_accounts(const struct metrics *m, const struct view_request *ask
             metrics_end_sample(m, account_stat_value(chosen[i], row));
         }
     }
+    metrics_put_number(m, "hardening_would_refuse",
+                       "Messages that have passed only because check_targets or check_reads is false.",
+                       (double)atomic_load(&ask->monitor->config.host->delivery->rehearsed));
     metrics_put_number(m, "accstatz_omitted_accounts", "Accounts without series.", (double)(total - count));
     put_account_details(m, ask, t, chosen, count);
 }

@@ -228,7 +228,7 @@ async function snapshot(jsm) {
 // Sends requests, and collects the refusals and whatever reaches the user's inboxes.
 async function prober(peer, name) {
     const nc = await connect(peer, name), inbox = `_INBOX_${name}.probe`, errors = [], got = [];
-    nc.subscribe(`_INBOX_${name}.>`, { callback: (_, m) => got.push(m?.string()) });
+    nc.subscribe(`_INBOX_${name}.>`, { callback: (_, m) => m?.headers?.code === 403 || got.push(m?.string()) });
     (async () => {
         for await (const event of nc.status())
             errors.push(`${event.error?.message}`);
@@ -244,7 +244,7 @@ async function prober(peer, name) {
             await nc.flush();
             await until(`the refusals of ${name}`, async () => errors.length >= expected + more || `${errors.length} of ${expected + more}`, WAIT_MS);
             assert.deepEqual(errors.filter((error) => !/^Permissions Violation/.test(error)), []);
-            assert.deepEqual(got, []);
+            assert.deepEqual(got.filter((text) => !text?.includes('"code":403,"err_code":10003,"description":"Permissions Violation')), []);
             await nc.close();
         },
     };

@@ -59,6 +59,7 @@ static const struct {
     {"frozen", frozen_sim},
     {"api-target", api_target_sim},
     {"behalf", behalf_sim},
+    {"denied", denied_sim},
     {"sender", sender_sim},
     {"withheld", withheld_sim},
     {"failed-disk", failed_disk_sim},

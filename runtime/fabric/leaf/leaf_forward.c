@@ -2,6 +2,7 @@
 #include "fabric/link/frame.h"
 #include "delivery/stamp.h"
 #include "account/mapping.h"
+#include "account/reply_prefix.h"
 #include "delivery/api_guard.h"
 #include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_edge.h"
@@ -59,7 +60,9 @@ static bool has_one_inbox(const struct leaf *f, struct sub *const *subs, uint32_
  * for it (permissions_guard_inbox). */
 static bool is_kept_from_inbox(struct delivery *d, struct leaf *f, struct account *a, slice subject)
 {
-    if (!permissions_guard_inbox(leaf_rules_user(leaf_rules_of(f)), subject))
+    if (!permissions_guard_inbox(leaf_rules_user(leaf_rules_of(f)), subject) ||
+        !slice_starts(reply_prefix_strip(subject), SLICE_LIT("_INBOX")) ||
+        (leaf_hardening(f)->ignore_reads && !permissions_have_grants(leaf_rules_user(leaf_rules_of(f)))))
         return false;
     if (d->depth + 1 == DELIVERY_DEPTH_MAX)
         return true;
@@ -295,7 +298,7 @@ static bool leads_to_api(const struct leaf *f, slice reply)
 }
 
 /* Returns whether the permissions must be asked about more than the subject, which is mapped. */
-static bool has_targets(const struct leaf *f, slice subject, slice reply, slice hdr)
+static bool has_targets(const struct leaf *f, slice subject, slice reply, slice hdr, slice data)
 {
     const struct principal *p = &f->principal;
     if (p->perms == NULL)
@@ -303,6 +306,7 @@ static bool has_targets(const struct leaf *f, slice subject, slice reply, slice 
     struct delivery *d = delivery_on(f->link.params->delivery, f->link.conn.loop);
     const struct share *share = account_share(p->account);
     return permissions_have_grants(p->perms) || (hdr.len > 0 && targets_are_in_headers(hdr)) ||
+           (reply.len > 0 && targets_asks_for_next(data)) ||
            (reply.len > 0 && !targets_know_reply(d, p, share, subject, reply) &&
             !targets_is_servers_inbox(reply)) ||
            targets_may_be_call(d, p, share, subject);
@@ -321,13 +325,16 @@ static void drop_reply(struct leaf *f, struct message *m, const char *refusal)
 static bool may_use_targets(struct leaf *f, struct delivery *d, slice sent, struct message *m)
 {
     const bool replies_to_api = leads_to_api(f, m->reply);
-    if (!replies_to_api && !has_targets(f, m->subject, m->reply, m->hdr))
+    if (!replies_to_api && !has_targets(f, m->subject, m->reply, m->hdr, m->data))
         return true;
     struct targets_check check = {.delivery = d,
                                   .principal = &f->principal,
                                   .conn = &f->link.conn,
                                   .hardening = leaf_hardening(f),
-                                  .leaf_subject = sent};
+                                  .leaf_subject = sent,
+                                  .is_last = true,
+                                  .user = slice_str(f->user),
+                                  .label = "Leaf node"};
     if (replies_to_api ? targets_refuse(&check, "reply", m->reply, "it leads to the JetStream API")
                        : (!checks_dead_letter(f, m) || targets_allow_dead_letter(&check, m->hdr)) &&
                              (m->hdr.len == 0 || !targets_is_published_dead_letter(m) ||
@@ -339,6 +346,8 @@ static bool may_use_targets(struct leaf *f, struct delivery *d, slice sent, stru
     }
     link_log(&f->link, LOG_ERR, "Publish Violation: a message was dropped - User \"%s\" (%s)", f->user,
              check.refusal);
+    if (check.is_answerable)
+        targets_answer_inbox(&check, m->reply);
     return false;
 }
 
@@ -347,7 +356,7 @@ static void publish_screened(struct leaf *f, struct delivery *d, struct origin *
 {
     struct requester requester = {f, sent, m->subject};
     const struct delivery_publisher p = {f->principal.perms, requester_may_publish, &requester,
-                                         leaf_hardening(f)->ignore_targets};
+                                         leaf_hardening(f)->ignore_targets, false};
     uint32_t takers;
     slice reply = m->reply;
     if (leaf_bridge_take(f, d, m))
@@ -445,7 +454,8 @@ bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool k
     return !stamp_is_on(share) && leaf_size_fits(leaf_of(l), m->size, m->hdr_size) &&
            !is_letter_from_hub(l, slice_first(m->payload, m->hdr_size)) &&
            !leads_to_api(leaf_of(l), m->reply) &&
-           !has_targets(leaf_of(l), m->subject, m->reply, slice_first(m->payload, m->hdr_size)) &&
+           !has_targets(leaf_of(l), m->subject, m->reply, slice_first(m->payload, m->hdr_size),
+                        slice_from(m->payload, m->hdr_size)) &&
            (known_subject || (is_ordinary(m->subject) && leaf_peer_may_publish(l, m->subject) &&
                               (share == NULL || share->mappings == NULL ||
                                account_mappings_kind(share->mappings, m->subject) == MAPPING_KEEPS)));

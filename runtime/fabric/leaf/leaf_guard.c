@@ -46,7 +46,7 @@ void leaf_note_sent(struct leaf *f, const struct message *m, int64_t now)
     slice reply = reply_prefix_strip(m->reply);
     bool opens = (is_import_reply(reply) || is_ack(reply)) && !rules_allow_from_peer(f, reply);
     if (reply.len == 0 ||
-        (!opens && !is_ack(reply) && !permissions_tracks_replies(leaf_rules_user(leaf_rules_of(f)))))
+        (!opens && !is_ack(reply) && !permissions_notes_reply(leaf_rules_user(leaf_rules_of(f)), reply)))
         return;
     outbox_lock(&f->link.conn.out);
     principal_note_reply(&f->principal, reply, now);

@@ -1,7 +1,9 @@
 #include "jetstream/api/request_guard.h"
 
+#include "base/duration.h"
 #include "base/log.h"
 #include "delivery/receivers.h"
+#include "jetstream/api/screen.h"
 #include "jetstream/catalog/captures.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/document.h"
@@ -14,10 +16,12 @@
 
 #define READS "hardening.check_reads: "
 
-/* An update that needs more comparisons with the present effects is judged as if it added the rest. */
-enum { COMPARISONS_MAX = 1 << 21 };
-/* A search follows this many origins, and takes the others for streams that can hold any subject. */
-enum { STREAMS_MAX = 32 };
+/* A request's check stops comparing and searching after this many steps, and assumes the worst of the rest.
+ */
+enum { STEPS_MAX = 1 << 21, STEPS_PER_STREAM = 256 };
+enum { ORIGINS_DEEP = 16 }; /* the longest chain of origins that a search follows */
+/* The time that a member of a cluster may need to learn of a stream whose creation has been confirmed. */
+#define CATALOG_LAG_NS (NS_PER_SECOND / 4)
 
 struct judge {
     struct targets_check *check;
@@ -26,12 +30,13 @@ struct judge {
     slice account;
     slice stream;     /* the name in the configuration */
     bool administers; /* The user may create and update streams of every name. */
-    /* The user has no way to the stream's messages, so it declares the stream for others. A republish would
-     * be such a way. */
-    bool is_blind, republishes, adds_republish;
+    /* The user has no way to the stream's messages, so it declares the stream for others. An output would be
+     * such a way. */
+    bool is_blind, has_output, renames;
+    slice opened; /* the stored subjects that get a new destination, as a pattern; empty: none */
     struct stream_config present;
-    bool has_asked_catalog;
-    size_t comparisons;
+    bool misses_stream; /* The catalog lacks a stream that the check has looked for. */
+    size_t steps;
     const struct effect *wanted; /* what is_new looks for */
 };
 
@@ -120,59 +125,134 @@ static bool may_request_messages(const struct judge *j, const struct stream_sour
            gets_suffice(j, o);
 }
 
-/* The search for a denied subject among those that a stream can hold. */
+/* ---- streams that can hold a denied subject ----
+ *
+ * A deny entry withholds a message by its subject, when the message reaches the user's connection. Anything
+ * else that a request does with the message can lose that subject, alone or together with later requests. So
+ * a request for a stream that can hold a denied subject needs filters that leave those subjects out. */
+
+/* One stream of the search, of which the messages on `within` reach the first stream. */
 struct holdings {
-    const struct judge *judge;
-    const char *what;
-    slice filter;
-    unsigned *streams_left;
+    struct judge *judge;
+    const struct holdings *copy; /* the stream that has this one as its origin, or NULL */
+    slice name, within;
+    const slice *filters;
+    size_t count;
+    unsigned depth;
+    slice *deny; /* receives the entry that ends the search */
 };
 
-static bool holds_nothing_denied(const struct holdings *, const struct stream_source *);
-
-/* NOLINTNEXTLINE(misc-no-recursion): STREAMS_MAX bounds it. */
-static bool brings_nothing_denied(void *holdings, const struct effect *e)
+/* Returns the subjects that two overlapping patterns have in common, or all of `b` if they do not fit. */
+static slice intersect(slice a, slice b, struct codec_out out)
 {
-    struct holdings h = *(const struct holdings *)holdings;
-    if (!codec_subject_collide(e->subject, h.filter))
-        return true;
-    h.filter = codec_subject_subset(h.filter, e->subject) ? h.filter : e->subject;
-    if (e->kind == EFFECT_READ)
-        return e->renames || holds_nothing_denied(&h, e->origin);
-    return (e->kind != EFFECT_CAPTURE && e->kind != EFFECT_RENAME) ||
-           targets_may_see(h.judge->check, h.what, h.filter, true);
+    const slice whole = b;
+    for (slice x, y, rest_a = a, rest_b = b;
+         codec_subject_token(&rest_a, &x) && codec_subject_token(&rest_b, &y); a = rest_a, b = rest_b) {
+        if (out.len > 0)
+            codec_out_byte(&out, '.');
+        const bool is_open = slice_eq_str(x, ">") || slice_eq_str(y, ">");
+        codec_out_put(&out, is_open ? (slice_eq_str(x, ">") ? b : a) : slice_eq_str(x, "*") ? y : x);
+        if (is_open)
+            break;
+    }
+    return codec_out_ok(&out) ? codec_out_slice(&out) : whole;
 }
 
-/* NOLINTNEXTLINE(misc-no-recursion) */
-static bool holds_nothing_denied(const struct holdings *h, const struct stream_source *o)
+static bool filters_leave_out(const struct holdings *h, slice held, bool is_vague)
 {
+    char room[512];
+    const struct permissions *p = h->judge->check->permissions;
+    slice deny = permissions_find_hidden(p, held, is_vague);
+    if (deny.len == 0)
+        return true;
+    for (size_t i = 0; i < h->count && ++h->judge->steps <= STEPS_MAX; i++) {
+        const slice filter = h->filters[i].len > 0 ? h->filters[i] : SLICE_LIT(">");
+        deny = !codec_subject_collide(filter, held)
+                   ? SLICE_EMPTY
+                   : permissions_find_hidden(p, intersect(filter, held, codec_out_on(room, sizeof room)),
+                                             is_vague);
+        if (deny.len > 0)
+            break;
+    }
+    *h->deny =
+        deny.len > 0 || h->judge->steps <= STEPS_MAX ? deny : permissions_find_hidden(p, held, is_vague);
+    return h->deny->len == 0;
+}
+
+static bool holds_nothing_denied(struct holdings, const struct stream_source *);
+
+/* NOLINTNEXTLINE(misc-no-recursion): ORIGINS_DEEP bounds it. */
+static bool brings_nothing_denied(void *holdings, const struct effect *e)
+{
+    char room[512];
+    struct holdings h = *(const struct holdings *)holdings;
+    h.judge->steps++;
+    if ((e->kind != EFFECT_CAPTURE && e->kind != EFFECT_READ && e->kind != EFFECT_RENAME) || e->is_renamed ||
+        !codec_subject_collide(e->subject, h.within))
+        return true;
+    h.copy = holdings;
+    h.within = intersect(h.within, e->subject, codec_out_on(room, sizeof room));
+    return e->kind == EFFECT_READ ? holds_nothing_denied(h, e->origin)
+                                  : filters_leave_out(&h, h.within, false);
+}
+
+/* A stream that this server cannot see may hold any subject. */
+/* NOLINTNEXTLINE(misc-no-recursion) */
+static bool holds_nothing_denied(struct holdings h, const struct stream_source *o)
+{
+    struct judge *j = h.judge;
     struct stream_config origin;
-    if (*h->streams_left == 0 || !find_origin(h->judge, o, &origin))
-        return targets_may_see(h->judge->check, h->what, h->filter, false);
-    --*h->streams_left;
-    const bool allowed = stream_effects(&origin, brings_nothing_denied, (void *)h);
+    const bool is_local = j->catalog != NULL && o->external.api.len == 0;
+    for (const struct holdings *c = h.copy; is_local && c != NULL; c = c->copy) {
+        if (slice_eq(c->name, o->name) && codec_subject_subset(h.within, c->within))
+            return true; /* The origins form a cycle. */
+    }
+    h.name = o->name;
+    j->steps += STEPS_PER_STREAM;
+    if (++h.depth > ORIGINS_DEEP || j->steps > STEPS_MAX || !find_origin(j, o, &origin)) {
+        j->misses_stream |= is_local && h.depth <= ORIGINS_DEEP && j->steps <= STEPS_MAX;
+        return filters_leave_out(&h, h.within, !stream_kind_is_mqtt(stream_kind_of(o->name)));
+    }
+    const bool allowed = stream_effects(&origin, brings_nothing_denied, &h);
     stream_config_free(&origin);
     return allowed;
 }
 
-/* A deny entry withholds a stored message by its subject. So the user may not get messages without theirs, if
- * the stream can hold a denied one within the filter. */
-static bool may_hide_subjects(const struct judge *j, const char *what, const struct stream_source *o,
-                              slice filter)
+/* Returns whether the filters, of which an empty one takes everything, leave out all that the origin can hold
+ * and the user is denied. A leaf node's deny list does not cover stored messages. */
+static bool leaves_out_denied(struct judge *j, const char *what, const struct stream_source *o,
+                              const slice *filters, size_t count, const char *remedy)
 {
-    unsigned streams_left = STREAMS_MAX;
-    filter = filter.len > 0 ? filter : SLICE_LIT(">");
-    return j->check->reads == TARGETS_UNCHECKED ||
-           permissions_find_deny(j->check->permissions, false, filter, false).len == 0 ||
-           holds_nothing_denied(&(struct holdings){j, what, filter, &streams_left}, o);
+    struct targets_check *c = j->check;
+    slice deny = SLICE_EMPTY;
+    const struct holdings h = {
+        .judge = j, .within = SLICE_LIT(">"), .filters = filters, .count = count, .deny = &deny};
+    return c->reads == TARGETS_UNCHECKED || c->leaf_subject.len > 0 ||
+           !permissions_deny_reading(c->permissions) || holds_nothing_denied(h, o) ||
+           targets_refuse(c, what, o->name,
+                          READS "the stream can hold subjects of the subscribe deny entry \"%.*s\", so %s",
+                          LOG_SLICE(deny), remedy);
 }
 
-/* The same for the stream that the request names. A leaf node's deny list does not cover stored messages. */
-static bool may_get_bare(const struct judge *j, const char *what, slice filter)
+#define NEEDS_FILTER "it needs a filter that leaves them out"
+#define NEEDS_USER   "it needs a user without that entry"
+
+/* The same for the stream that the request names. */
+static bool may_touch(struct judge *j, const char *what, slice filter, const char *remedy)
 {
-    return j->check->leaf_subject.len > 0 ||
-           may_hide_subjects(j, what, &(struct stream_source){.name = j->call->stream}, filter);
+    return leaves_out_denied(j, what, &(struct stream_source){.name = j->call->stream}, &filter, 1, remedy);
 }
+
+static bool may_consume(struct judge *j, const char *what, const struct consumer_config *c,
+                        const char *remedy)
+{
+    return c->filter_subjects.count == 0
+               ? may_touch(j, what, c->filter_subject, remedy)
+               : leaves_out_denied(j, what, &(struct stream_source){.name = j->call->stream},
+                                   c->filter_subjects.items, c->filter_subjects.count, remedy);
+}
+
+/* ---- mirrors and sources ---- */
 
 static bool may_copy(const struct judge *j, const struct effect *e)
 {
@@ -189,7 +269,7 @@ static bool may_copy(const struct judge *j, const struct effect *e)
         !may_call(j, o->external.api, ".STREAM.UPDATE.", o->name, "", SLICE_EMPTY))
         return targets_refuse(c, "mirror of", o->name,
                               "with grants, only a user who manages a stream may mirror it");
-    return !e->renames || may_hide_subjects(j, "renamed copy of", o, e->subject);
+    return true;
 }
 
 /* The user can supply the messages of an external origin or of an existing consumer, and so would choose the
@@ -225,9 +305,10 @@ static bool is_own_subject(slice stream, slice subject)
 static bool may_capture(const struct judge *j, const struct effect *e)
 {
     if (e->origin == NULL && is_own_subject(j->stream, e->subject))
-        return !e->renames || targets_may_see(j->check, e->setting, e->subject, true);
-    return targets_may_read(j->check, e->setting, e->subject, e->renames,
-                            j->administers || (j->is_blind && !j->republishes && e->origin == NULL));
+        return (j->check->leaf_subject.len > 0 && !j->has_output && !j->renames) ||
+               targets_may_see(j->check, e->setting, e->subject, true);
+    return targets_may_read(j->check, e->setting, e->subject, j->has_output || j->renames,
+                            j->administers || (j->is_blind && !j->has_output && e->origin == NULL));
 }
 
 static bool may_deliver(const struct judge *j, const struct effect *e, bool is_exempt)
@@ -278,6 +359,7 @@ static bool may_cause(const struct judge *j, const struct effect *e)
     case EFFECT_DELIVER:
         return may_deliver(j, e, is_exempt);
     case EFFECT_DEAD_LETTER:
+    case EFFECT_KEY:
         break;
     }
     return true;
@@ -286,33 +368,37 @@ static bool may_cause(const struct judge *j, const struct effect *e)
 static bool is_new(void *judge, const struct effect *present)
 {
     struct judge *j = judge;
-    return ++j->comparisons <= COMPARISONS_MAX && !effect_includes(present, j->wanted);
+    return ++j->steps <= STEPS_MAX && !effect_includes(present, j->wanted);
 }
 
-/* Returns whether the stream or consumer has the effect already. */
+/* Returns whether the stream has the effect already. */
 static bool is_present(struct judge *j, const struct effect *e)
 {
-    const struct targets_call *call = j->call;
-    if (j->catalog == NULL || (call->kind != TARGETS_CALL_STREAM && call->kind != TARGETS_CALL_CONSUMER))
-        return false;
-    slice rest = call->rest, consumer;
-    if (call->kind == TARGETS_CALL_CONSUMER)
-        return codec_subject_token(&rest, &consumer) &&
-               catalog_delivers_to(j->catalog, j->account, call->stream, consumer, e->subject);
-    if (!j->has_asked_catalog) /* After a failure the copy is empty, and has no effects. */
-        (void)catalog_copy_stream(j->catalog, j->account, call->stream, &j->present);
-    j->has_asked_catalog = true;
     j->wanted = e;
-    return !stream_effects(&j->present, is_new, j) && j->comparisons <= COMPARISONS_MAX;
+    return !stream_effects(&j->present, is_new, j) && j->steps <= STEPS_MAX;
 }
 
+/* An input that the stream has already passes, unless it gets a new destination or brings denied subjects. */
 static bool allows(void *judge, const struct effect *e)
 {
     struct judge *j = judge;
-    const enum targets_level level = level_for(j->check, e->kind);
-    const bool opens = e->kind == EFFECT_CAPTURE && j->is_blind && j->adds_republish;
-    return level == TARGETS_UNCHECKED || may_cause(j, e) ||
-           (level == TARGETS_DEFAULT && !opens && is_present(j, e));
+    struct targets_check *c = j->check;
+    const enum targets_level level = level_for(c, e->kind);
+    const bool is_input = e->kind == EFFECT_CAPTURE || e->kind == EFFECT_READ;
+    if (level != TARGETS_UNCHECKED && !may_cause(j, e) &&
+        (level == TARGETS_STRICT ||
+         (is_input && j->opened.len > 0 && codec_subject_collide(j->opened, e->subject)) ||
+         !is_present(j, e) ||
+         (e->kind == EFFECT_CAPTURE && !targets_may_see(c, e->setting, e->subject, false))))
+        return false;
+    if (e->kind == EFFECT_READ)
+        return leaves_out_denied(j, "copy of", e->origin, &e->subject, 1, NEEDS_FILTER);
+    /* The stream stores what comes on the deliver subjects of its origins. */
+    return e->kind != EFFECT_DELIVER || e->origin == NULL || c->reads == TARGETS_UNCHECKED ||
+           c->leaf_subject.len > 0 || !permissions_deny_data(c->permissions) ||
+           !(api_guard_is_inbox(e->subject) || permissions_overlap_replies(c->permissions, e->subject)) ||
+           targets_refuse(c, e->setting, e->subject,
+                          READS "a user with deny entries may not store its inboxes");
 }
 
 /* Returns whether no request that the user may send, under any domain, yields a message of the stream. */
@@ -327,55 +413,172 @@ static bool cannot_read_stream(const struct judge *j)
         for (size_t i = 0; !can && prefixes[p].len > 0 && i < 2 * (sizeof calls / sizeof calls[0]); i++) {
             struct codec_out way = js_format("%.*s.%s.%.*s%s", LOG_SLICE(prefixes[p]), calls[i / 2],
                                              LOG_SLICE(j->call->stream), i % 2 == 0 ? "" : ".>");
-            can =
-                !codec_out_ok(&way) || permissions_publish_some(j->check->permissions, codec_out_slice(&way));
+            can = !codec_out_ok(&way) || (p == 1 ? permissions_call_some_domain : permissions_publish_some)(
+                                             j->check->permissions, codec_out_slice(&way));
             free(way.ptr);
         }
     }
     return !can;
 }
 
-static bool note_republish(void *judge, const struct effect *e)
+static bool note_output(void *judge, const struct effect *e)
 {
     struct judge *j = judge;
-    j->republishes |= e->kind == EFFECT_PUBLISH;
-    j->adds_republish |= e->kind == EFFECT_PUBLISH && !is_present(j, e);
+    if (e->kind != EFFECT_RENAME && e->kind != EFFECT_PUBLISH && e->kind != EFFECT_DEAD_LETTER)
+        return true;
+    *(e->kind == EFFECT_RENAME ? &j->renames : &j->has_output) = true;
+    if (!is_present(j, e))
+        j->opened = j->opened.len == 0 && e->from.len > 0 ? e->from : SLICE_LIT(">");
     return true;
 }
 
-/* ---- consumers that would finish a withheld message ---- */
+/* ---- consumers, gets and pulls ---- */
 
-/* A consumer on the Go server or 0.6.0 makes no surveys (receivers.h). Without explicit acks it finishes
- * a withheld message, and its stream removes it. So its filters must leave out all that the user is denied.
- */
-static bool may_drain(const struct judge *j, const struct consumer_config *c)
+/* Returns whether the messages on the subject reach only connections, which check them one by one. */
+static bool stays_checked(struct judge *j, slice subject)
 {
-    static const char what[] = "consumer without explicit acks would lose withheld messages of";
-    for (size_t i = 0; i < c->filter_subjects.count; i++) {
-        if (!may_get_bare(j, what, c->filter_subjects.items[i]))
-            return false;
-    }
-    return c->filter_subjects.count > 0 || may_get_bare(j, what, c->filter_subject);
+    struct catalog *catalog = atomic_load(&j->check->delivery->host->catalog);
+    return slice_starts(subject, SLICE_LIT("_INBOX")) ||
+           ((catalog == NULL || subject.len == 0 || !catalog_stores_subject(catalog, j->account, subject)) &&
+            targets_reach_only_clients(j->check, subject));
 }
 
-static bool may_pull(const struct judge *j)
+/* A consumer on the Go server or 0.6.0 makes no surveys (receivers.h). Without explicit acks it finishes
+ * a withheld message, and its stream removes it. */
+static bool may_drain(struct judge *j, const struct consumer_config *c)
 {
-    struct consumer_config c;
-    if (j->catalog == NULL || !catalog_find_drain(j->catalog, j->account, j->call->stream, j->call->rest, &c))
+    return c->ack_policy == CONSUMER_ACK_EXPLICIT || j->catalog == NULL ||
+           !catalog_removes_finished(j->catalog, j->account, j->call->stream) ||
+           may_consume(j, "consumer without explicit acks would lose withheld messages of", c, NEEDS_FILTER);
+}
+
+static bool find_consumer(const struct judge *j, slice name, struct consumer_config *out)
+{
+    *out = (struct consumer_config){0};
+    return j->catalog != NULL && catalog_copy_consumer(j->catalog, j->account, j->call->stream, name, out);
+}
+
+/* A stream could take the reply subject of a waiting pull later, so that pull must tell its consumer the deny
+ * entries (screen.h). */
+static bool may_pull(struct judge *j, const struct message *m)
+{
+    struct targets_check *c = j->check;
+    if (!permissions_deny_reading(c->permissions) || c->leaf_subject.len > 0)
         return true;
-    const bool allowed = may_drain(j, &c);
-    consumer_config_free(&c);
+    const bool is_inbox = slice_starts(m->reply, SLICE_LIT("_INBOX")),
+               is_checked =
+                   is_inbox || (targets_is_jetstream_subject(m->subject) &&
+                                js_screen_tells_denials(c->permissions) && stays_checked(j, m->reply)),
+               is_older = j->catalog != NULL &&
+                          receivers_include_older_server(c->delivery, c->principal->account, m->subject);
+    if (is_checked && !is_older)
+        return true;
+    struct consumer_config pulled;
+    const bool exists = find_consumer(j, j->call->rest, &pulled);
+    const bool allowed =
+        is_checked ? !exists || may_drain(j, &pulled)
+                   : may_consume(j, "pull from", &pulled,
+                                 "its reply subject must begin with _INBOX, or the consumer needs a "
+                                 "filter that leaves them out");
+    consumer_config_free(&pulled);
     return allowed;
 }
 
-/* A user who cannot receive on the deliver subject creates the consumer for others. */
-static bool may_be_pushed_to(const struct judge *j, const struct consumer_config *c)
+/* Returns whether the user may pull from a consumer in another domain or account. */
+static bool may_pull_elsewhere(const struct targets_check *c, slice local, slice in_domain, bool with_imports)
+{
+    bool may = permissions_call_some_domain(c->permissions, in_domain);
+    for (size_t i = 0; with_imports && !may && c->share != NULL && i < c->share->service_count; i++) {
+        const struct service_import *import = &c->share->services[i];
+        may = !import->exporter->account->system && codec_subject_matches(import->subject, local) &&
+              permissions_publish_some(c->permissions, import->local);
+    }
+    return may;
+}
+
+/* "+NXT" needs the permission to pull. A leaf node names the API of this server by its domain. */
+static bool may_ask_for_next(struct judge *j)
+{
+    struct targets_check *c = j->check;
+    const slice stream = j->call->stream, name = j->call->rest;
+    struct codec_out local =
+                         js_format("$JS.API.CONSUMER.MSG.NEXT.%.*s.%.*s", LOG_SLICE(stream), LOG_SLICE(name)),
+                     far = js_format("$JS.*.API.CONSUMER.MSG.NEXT.%.*s.%.*s", LOG_SLICE(stream),
+                                     LOG_SLICE(name));
+    bool allowed = codec_out_ok(&local) && codec_out_ok(&far);
+    if (allowed && !permissions_publish(c->permissions, NULL, codec_out_slice(&local))) {
+        struct consumer_config found;
+        const bool is_here = find_consumer(j, name, &found);
+        consumer_config_free(&found);
+        allowed = (!is_here || c->leaf_subject.len > 0) &&
+                  may_pull_elsewhere(c, codec_out_slice(&local), codec_out_slice(&far), !is_here);
+    }
+    if (!allowed)
+        (void)targets_refuse(c, "+NXT for", name,
+                             READS
+                             "it is a pull, so it needs \"$JS.API.CONSUMER.MSG.NEXT.%.*s.%.*s\" in publish",
+                             LOG_SLICE(stream), LOG_SLICE(name));
+    free(local.ptr);
+    free(far.ptr);
+    return allowed;
+}
+
+struct consumer_change {
+    struct judge *judge;
+    const struct consumer_config *old;
+    const struct effect *wanted;
+    bool adds, adds_setting;
+};
+
+static bool differs(void *change, const struct effect *present)
+{
+    return !effect_includes(present, ((struct consumer_change *)change)->wanted);
+}
+
+static bool allows_for_consumer(void *change, const struct effect *e)
+{
+    struct consumer_change *k = change;
+    k->wanted = e;
+    const bool is_added = consumer_effects(k->old, differs, k);
+    k->adds |= is_added;
+    k->adds_setting |= is_added && e->kind != EFFECT_DELIVER;
+    return (!is_added && k->judge->check->targets != TARGETS_STRICT) || allows(k->judge, e);
+}
+
+/* A watcher has no explicit acks, and so no dead letters or keys, and delivers to the user's inbox. */
+static bool is_watcher(struct judge *j, const struct consumer_config *c)
+{
+    const slice to = c->deliver_subject;
+    return c->ack_policy != CONSUMER_ACK_EXPLICIT &&
+           (to.len == 0 || slice_starts(to, SLICE_LIT("_INBOX")) ||
+            (permissions_name_reply(j->check->permissions, to) && stays_checked(j, to)));
+}
+
+/* An update can send the pending messages of the old filters to its new destinations, also in a second step.
+ * A server that cannot see the consumer assumes an update that adds the request's settings. */
+static bool may_configure_consumer(struct judge *j, const struct consumer_config *c, bool only_creates)
 {
     const struct permissions *p = j->check->permissions;
-    return j->catalog == NULL || !permissions_deny_reading(p) ||
-           !receivers_have_older_member(j->check->delivery) || !codec_subject_is_valid(c->deliver_subject) ||
-           !permissions_receive(p, c->deliver_subject, c->deliver_group) ||
-           !catalog_would_drain(j->catalog, j->account, j->call->stream, c) || may_drain(j, c);
+    slice rest = j->call->rest, name = c->durable_name.len > 0 ? c->durable_name : c->name;
+    struct consumer_config old;
+    if (rest.len > 0)
+        codec_subject_token(&rest, &name);
+    /* The API gives the consumer of a mirror or source another name. */
+    const bool exists = find_consumer(j, c->sourcing ? SLICE_EMPTY : name, &old),
+               is_unseen = name.len > 0 && (j->catalog == NULL || c->sourcing);
+    struct consumer_change k = {.judge = j, .old = &old};
+    bool allowed = consumer_effects(c, allows_for_consumer, &k);
+    if (allowed && permissions_deny_reading(p) && !is_watcher(j, c) &&
+        (!exists || k.adds || !consumer_config_same_filters(c, &old)))
+        allowed = may_consume(j, "consumer of", c, NEEDS_FILTER) &&
+                  (only_creates || !(exists || (is_unseen && (k.adds_setting || c->sourcing))) ||
+                   may_consume(j, "update of a consumer of", &old,
+                               "delete the consumer, and send the request with the action \"create\""));
+    consumer_config_free(&old);
+    /* A user who cannot receive on the deliver subject creates the consumer for others. */
+    return allowed && (!permissions_deny_reading(p) || !receivers_have_older_member(j->check->delivery) ||
+                       !codec_subject_is_valid(c->deliver_subject) ||
+                       !permissions_receive(p, c->deliver_subject, c->deliver_group) || may_drain(j, c));
 }
 
 /* ---- requests ---- */
@@ -383,9 +586,11 @@ static bool may_be_pushed_to(const struct judge *j, const struct consumer_config
 struct consumer_body {
     void *memory;
     struct consumer_config config;
+    slice action;
 };
 static const struct codec_json_field consumer_rows[] = {
-    FIELD_FIXED(struct consumer_body, config, &consumer_config_table)};
+    FIELD_FIXED(struct consumer_body, config, &consumer_config_table),
+    FIELD(struct consumer_body, action, CODEC_JSON_T_RAW, KEEP)};
 static const struct codec_json_table consumer_table =
     CODEC_JSON_TABLE("server.CreateConsumerRequest", struct consumer_body, consumer_rows);
 
@@ -439,63 +644,112 @@ static bool may_restore(const struct judge *j, slice subject)
                  "a backup can name any origin, so it needs \"$JS.API.CONSUMER.CREATE.>\" in publish")));
 }
 
-static bool allows_body(struct judge *j, union request_body *b, slice subject)
+/* An update that changes an effect can move what the stream holds, or hide that it does. */
+static bool may_configure_stream(struct judge *j, struct stream_config *next, slice subject)
 {
-    if (j->call->kind == TARGETS_CALL_CONSUMER)
-        return consumer_effects(&b->consumer.config, allows, j) && may_be_pushed_to(j, &b->consumer.config) &&
-               (consumer_settings_of(&b->consumer.config).dead_letter.len == 0 ||
-                may_get_bare(j, "dead letters of", b->consumer.config.filter_subject));
-    if (j->call->kind == TARGETS_CALL_GET)
-        return !b->get.no_hdr || may_get_bare(j, "no_hdr for", j->call->rest);
-    if (j->call->kind == TARGETS_CALL_SNAPSHOT)
-        return may_get_bare(j, "backup of", SLICE_EMPTY) &&
+    struct targets_check *c = j->check;
+    const enum targets_call_kind kind = j->call->kind;
+    if (next->name.len == 0)
+        next->name = j->call->stream;
+    j->stream = next->name; /* The API refuses any other name than that of the subject. */
+    const bool exists = kind != TARGETS_CALL_RESTORE && j->catalog != NULL &&
+                        catalog_copy_stream(j->catalog, j->account, j->call->stream, &j->present),
+               is_same = exists && stream_effects_equal(&j->present, next);
+    if (is_same && c->targets != TARGETS_STRICT && c->reads != TARGETS_STRICT)
+        return true;
+    /* A backup can bring consumers that deliver to the user. */
+    j->is_blind = kind != TARGETS_CALL_RESTORE && c->reads == TARGETS_DEFAULT && !j->administers &&
+                  cannot_read_stream(j);
+    (void)stream_effects(next, note_output, j); /* It never ends the list. */
+    if (j->renames && j->opened.len > 0)
+        j->opened = SLICE_LIT(">");
+    return (kind != TARGETS_CALL_RESTORE || may_restore(j, subject)) && stream_effects(next, allows, j) &&
+           (kind != TARGETS_CALL_UPDATE || is_same ||
+            may_touch(j, "change of the subjects, origins or destinations of", SLICE_EMPTY, NEEDS_USER));
+}
+
+static bool allows_body(struct judge *j, union request_body *b, const struct message *m)
+{
+    switch (j->call->kind) {
+    case TARGETS_CALL_CONSUMER:
+        return may_configure_consumer(j, &b->consumer.config, slice_eq_str(b->consumer.action, "\"create\""));
+    case TARGETS_CALL_DIRECT_GET:
+        return !b->get.no_hdr ||
+               may_touch(j, "no_hdr for", j->call->rest, NEEDS_FILTER " in the request's subject");
+    case TARGETS_CALL_SNAPSHOT:
+        return may_touch(j, "backup of", SLICE_EMPTY, NEEDS_USER) &&
                (b->snapshot.deliver_subject.len == 0 || /* A request for a lease delivers nothing. */
                 allows(j, &(struct effect){.kind = EFFECT_DELIVER,
                                            .setting = "deliver_subject",
                                            .subject = b->snapshot.deliver_subject}));
-    if (b->stream.name.len == 0)
-        b->stream.name = j->call->stream;
-    j->stream = b->stream.name; /* The API refuses any other name than that of the subject. */
-    /* A backup can bring consumers that deliver to the user. */
-    j->is_blind = j->call->kind == TARGETS_CALL_STREAM && j->check->reads == TARGETS_DEFAULT &&
-                  !j->administers && cannot_read_stream(j);
-    if (j->is_blind)
-        (void)stream_effects(&b->stream, note_republish, j); /* It never ends the list. */
-    return (j->call->kind != TARGETS_CALL_RESTORE || may_restore(j, subject)) &&
-           stream_effects(&b->stream, allows, j);
+    default:
+        return may_configure_stream(j, &b->stream, m->subject);
+    }
 }
 
-bool js_guard_request(struct targets_check *c, const struct targets_call *call, const struct message *m)
+static bool allows_request(struct judge *j, const struct message *m)
 {
-    static const struct codec_json_table *const tables[] = {[TARGETS_CALL_STREAM] = &stream_config_table,
-                                                            [TARGETS_CALL_CONSUMER] = &consumer_table,
-                                                            [TARGETS_CALL_SNAPSHOT] = &snapshot_table,
-                                                            [TARGETS_CALL_RESTORE] = &restore_table,
-                                                            [TARGETS_CALL_GET] = &get_table};
-    const struct account *a = c->principal->account;
-    const bool is_strict = c->targets == TARGETS_STRICT || c->reads == TARGETS_STRICT;
-    struct judge j = {.check = c,
-                      .call = call,
-                      .catalog = call->is_local ? atomic_load(&c->delivery->host->catalog) : NULL,
-                      .account = a->name};
-    if (call->kind == TARGETS_CALL_PULL)
-        return may_pull(&j);
+    static const struct codec_json_table *const tables[] = {
+        [TARGETS_CALL_CREATE] = &stream_config_table, [TARGETS_CALL_UPDATE] = &stream_config_table,
+        [TARGETS_CALL_CONSUMER] = &consumer_table,    [TARGETS_CALL_SNAPSHOT] = &snapshot_table,
+        [TARGETS_CALL_RESTORE] = &restore_table,      [TARGETS_CALL_DIRECT_GET] = &get_table};
+    struct targets_check *c = j->check;
+    const enum targets_call_kind kind = j->call->kind;
+    const bool is_strict = c->targets == TARGETS_STRICT || c->reads == TARGETS_STRICT,
+               is_get = kind == TARGETS_CALL_GET || kind == TARGETS_CALL_DIRECT_GET;
     /* The system account carries the requests of other accounts, which were judged where they entered. */
-    if ((!is_strict && a->system) || (call->kind == TARGETS_CALL_GET && m->data.len == 0))
+    if ((!is_strict && c->principal->account->system) ||
+        (kind >= TARGETS_CALL_DIRECT_GET && c->reads == TARGETS_UNCHECKED))
         return true;
-    j.administers = targets_administers(c, call);
+    if (kind == TARGETS_CALL_PULL || kind == TARGETS_CALL_NEXT)
+        return (kind == TARGETS_CALL_PULL || may_ask_for_next(j)) && may_pull(j, m);
+    if (is_get && !stays_checked(j, m->reply) &&
+        !may_touch(j, "get from", j->call->rest, "its reply subject must begin with _INBOX"))
+        return false;
+    if (kind == TARGETS_CALL_GET || (is_get && m->data.len == 0))
+        return true;
+    j->administers = !is_get && targets_administers(c, j->call);
     union request_body body;
     struct js_failure why = {0};
     memset(&body, 0, sizeof body);
     /* The API itself refuses an empty body. */
-    const bool is_read =
-        m->data.len == 0 || js_document_read(tables[call->kind], &body, m->data, false, &why);
-    const bool is_no_request = call->is_uncertain && !is_strict && why.error == JS_ERR_INVALID_JSON &&
+    const bool is_read = m->data.len == 0 || js_document_read(tables[kind], &body, m->data, false, &why);
+    const bool is_no_request = j->call->is_uncertain && !is_strict && why.error == JS_ERR_INVALID_JSON &&
                                memchr(m->data.ptr, '{', m->data.len) == NULL;
-    const bool allowed = is_read ? allows_body(&j, &body, m->subject)
+    const bool allowed = is_read ? allows_body(j, &body, m)
                                  : is_no_request || targets_refuse(c, "request", m->subject,
                                                                    "its body cannot be read: %s", why.text);
-    js_document_free(tables[call->kind], &body);
+    js_document_free(tables[kind], &body);
+    return allowed;
+}
+
+/* A request that fails for a stream that the catalog lacks waits for a catalog that may lag. If the stream is
+ * the request's own, it then gets the API's reply, which programs take as the sign to create the stream. */
+static void explain_missing_stream(struct judge *j)
+{
+    struct targets_check *c = j->check;
+    const atomic_bool *is_current = c->delivery->host->catalog_is_current;
+    const enum targets_call_kind kind = j->call->kind;
+    if (!catalog_has_account(j->catalog, j->account) || catalog_has_unrecovered(j->catalog))
+        return;
+    c->must_wait |=
+        c->can_wait && is_current != NULL && (c->waited < CATALOG_LAG_NS || !atomic_load(is_current));
+    stream_config_free(&j->present);
+    c->is_not_found =
+        (kind == TARGETS_CALL_UPDATE || kind == TARGETS_CALL_CONSUMER || kind == TARGETS_CALL_SNAPSHOT) &&
+        (is_current == NULL || atomic_load(is_current)) &&
+        !catalog_copy_stream(j->catalog, j->account, j->call->stream, &j->present);
+}
+
+bool js_guard_request(struct targets_check *c, const struct targets_call *call, const struct message *m)
+{
+    struct judge j = {.check = c,
+                      .call = call,
+                      .catalog = call->is_local ? atomic_load(&c->delivery->host->catalog) : NULL,
+                      .account = c->principal->account->name};
+    const bool allowed = allows_request(&j, m);
+    if (!allowed && j.misses_stream)
+        explain_missing_stream(&j);
     stream_config_free(&j.present);
     return allowed;
 }

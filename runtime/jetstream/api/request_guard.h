@@ -12,8 +12,8 @@
 #include "delivery/targets.h"
 
 /* Implements delivery_host.judge_request. Returns whether the user may cause each effect that the request
- * adds, and get what it returns without subjects. Otherwise, and if the body cannot be read, it writes the
- * refusal. */
+ * adds, and whether the request keeps clear of the stored subjects that the user is denied. Otherwise, and if
+ * the body cannot be read, it writes the refusal. */
 bool js_guard_request(struct targets_check *, const struct targets_call *, const struct message *);
 
 /* Implements delivery_host.captures: returns whether a stream would store a reply on the pattern. */

@@ -32,6 +32,7 @@
 #define CHECKED_PLAIN_MAX 3000
 /* Longer ones are carried in base64, which has no escapes and so needs none of that room. */
 #define CHECKED_MAX ((size_t)45000)
+#define DENIALS_MAX 1000 /* the bytes of deny entries that a pull for messages carries */
 
 static bool all_mapped(struct account *a, slice subject, bool (*fn)(void *ctx, slice subject), void *ctx)
 {
@@ -64,53 +65,47 @@ static const struct codec_json_field publisher_rows[] = {
 static const struct codec_json_table publisher_table =
     CODEC_JSON_TABLE("server.Permissions", struct publisher, publisher_rows);
 
-static bool any_matches(const struct codec_json_strings *patterns, slice subject)
+/* Returns NULL for an invalid entry. CHECKED_MAX bounds the lists. */
+static struct permissions *compile(const struct publisher *p)
 {
-    bool found = false;
-    for (size_t i = 0; !found && i < patterns->count; i++)
-        found = codec_subject_matches(patterns->items[i], subject);
-    return found;
+    struct permissions_config config = {};
+    const struct codec_json_strings *texts[] = {&p->publish.allow, &p->publish.deny, &p->subscribe.allow,
+                                                &p->subscribe.deny};
+    struct permission_list *lists[] = {&config.publish.allow, &config.publish.deny, &config.subscribe.allow,
+                                       &config.subscribe.deny};
+    struct permission_entry *entries[4];
+    for (size_t i = 0; i < 4; i++) {
+        entries[i] = must_calloc(texts[i]->count + 1, sizeof *entries[i]);
+        *lists[i] = (struct permission_list){entries[i], texts[i]->count};
+        for (size_t k = 0; k < texts[i]->count; k++) {
+            const slice text = texts[i]->items[k];
+            const uint8_t *blank = memchr(slice_ptr(text), ' ', text.len);
+            const size_t len = blank != NULL ? (size_t)(blank - text.ptr) : text.len;
+            entries[i][k] = (struct permission_entry){slice_first(text, len), slice_from(text, len + 1)};
+        }
+    }
+    struct permissions *compiled = permissions_new(&config, NULL);
+    for (size_t i = 0; i < 4; i++)
+        free(entries[i]);
+    return compiled;
 }
 
-static bool rules_allow(void *ctx, slice subject)
+static bool may_publish(void *permissions, slice subject)
 {
-    const struct publish_rules *r = ctx;
-    return (r->allow.count == 0 || any_matches(&r->allow, subject)) && !any_matches(&r->deny, subject);
+    return permissions_publish(permissions, NULL, subject);
 }
 
-/* Returns true if the rules allow every subject that the dead letters may have. */
-static bool rules_allow_all(struct publish_rules *r, struct account *a, const struct consumer_settings *s)
-{
-    if (!s->keyed)
-        return all_mapped(a, s->dead_letter, rules_allow, r);
-    char text[CONSUMER_SETTING_TEXT_MAX];
-    struct codec_out out = codec_out_on(text, sizeof text);
-    consumer_settings_put_pattern(s, &out);
-    bool allowed = r->allow.count == 0;
-    for (size_t i = 0; !allowed && i < r->allow.count; i++)
-        allowed = codec_subject_subset(codec_out_slice(&out), r->allow.items[i]);
-    for (size_t i = 0; allowed && i < r->deny.count; i++)
-        allowed = !codec_subject_collide(codec_out_slice(&out), r->deny.items[i]);
-    return allowed;
-}
-
-static bool json_allows_all(slice permissions, struct account *a, const struct consumer_settings *s)
-{
-    struct publisher p = {.memory = NULL};
-    struct js_failure ignored;
-    bool allowed = js_document_read(&publisher_table, &p, permissions, false, &ignored) &&
-                   rules_allow_all(&p.publish, a, s);
-    js_document_free(&publisher_table, &p);
-    return allowed;
-}
-
+/* Returns whether the publisher may publish to every subject that the dead letters can have. */
 static bool publisher_may_use(const struct delivery_publisher *p, struct account *a,
                               const struct consumer_settings *s)
 {
+    char text[CONSUMER_SETTING_TEXT_MAX];
+    struct codec_out pattern = codec_out_on(text, sizeof text);
     if (!s->keyed)
         return all_mapped(a, s->dead_letter, p->allows, p->ctx);
+    consumer_settings_put_pattern(s, &pattern);
     return p->allows(p->ctx, s->dead_letter) &&
-           (p->permissions == NULL || json_allows_all(permissions_json(p->permissions), a, s));
+           permissions_publish_all(p->permissions, codec_out_slice(&pattern));
 }
 
 /* ---- screening on the server that receives the request ---- */
@@ -476,31 +471,42 @@ static bool leaves_server(struct delivery *d, const struct origin *from, struct 
     return leaves && !targets_go_to_other_account(account_share(a), m->subject);
 }
 
-/* Returns whether the request is for the list of unfinished messages, from a publisher that may not receive
- * all subjects. */
-static bool lists_with_deny(const struct message *m, const struct delivery_publisher *p)
+bool js_screen_tells_denials(const struct permissions *p)
 {
-    slice level;
-    return m->hdr.len > 0 && p->permissions != NULL &&
-           codec_headers_get(m->hdr, SLICE_LIT(UNFINISHED_LEVEL_HEADER), &level) &&
-           slice_eq_str(level, UNFINISHED_LEVEL) &&
-           permissions_find_deny(p->permissions, false, SLICE_LIT(">"), false).len > 0;
+    struct codec_out no_room = codec_out_on(NULL, 0);
+    permissions_put_denied(p, SLICE_EMPTY, &no_room);
+    return no_room.len <= DENIALS_MAX;
 }
 
-static void put_denied(struct codec_out *hdr, const struct permissions *permissions)
+/* Returns whether the pull gets its publisher's deny entries: it asks for the list of unfinished messages, or
+ * for messages that the entries may withhold. */
+static bool tells_denials(const struct message *m, const struct delivery_publisher *p)
 {
-    const slice name = SLICE_LIT(UNFINISHED_DENIED_HEADER);
-    struct publisher p = {.memory = NULL};
-    struct js_failure ignored;
-    if (!js_document_read(&publisher_table, &p, permissions_json(permissions), false, &ignored))
-        codec_headers_field(hdr, name, SLICE_LIT(">"));
-    for (size_t i = 0; i < p.subscribe.deny.count; i++) {
-        const slice entry = p.subscribe.deny.items[i];
-        /* An entry with a queue group does not apply to a pull's inbox. */
-        if (!contains(entry, " "))
-            codec_headers_field(hdr, name, entry);
+    slice level;
+    if (!permissions_deny_reading(p->permissions))
+        return false;
+    return (m->hdr.len > 0 && codec_headers_get(m->hdr, SLICE_LIT(UNFINISHED_LEVEL_HEADER), &level) &&
+            slice_eq_str(level, UNFINISHED_LEVEL)) ||
+           (p->hides_stored && m->reply.len > 0 &&
+            (permissions_deny_data(p->permissions) || !slice_starts(m->reply, SLICE_LIT("_INBOX"))) &&
+            js_screen_tells_denials(p->permissions));
+}
+
+/* A stream may take a reply subject other than an inbox, and the consumer cannot judge MQTT's topics. */
+static void put_denied(struct codec_out *hdr, const struct delivery_publisher *p, slice reply)
+{
+    struct codec_out entries = js_out();
+    permissions_put_denied(p->permissions, SLICE_EMPTY, &entries);
+    if (p->hides_stored && permissions_deny_data(p->permissions) && !slice_starts(reply, SLICE_LIT("_INBOX")))
+        codec_out_put(&entries, SLICE_LIT(" $MQTT.>"));
+    slice rest = codec_out_ok(&entries) ? codec_out_slice(&entries) : SLICE_LIT(" >");
+    while (rest.len > 0) {
+        const uint8_t *end = memchr(rest.ptr + 1, ' ', rest.len - 1);
+        const size_t len = end != NULL ? (size_t)(end - rest.ptr) : rest.len;
+        codec_headers_field(hdr, SLICE_LIT(UNFINISHED_DENIED_HEADER), slice_make(rest.ptr + 1, len - 1));
+        rest = slice_from(rest, len);
     }
-    js_document_free(&publisher_table, &p);
+    free(entries.ptr);
 }
 
 /* The headers that a pull or a consumer's creation gets. */
@@ -526,7 +532,7 @@ static uint32_t publish_marked(struct delivery *d, struct origin *from, struct a
                                                              d->host->imports->server_name,
                                                              d->host->imports->server_id));
     if (marks.denied)
-        put_denied(&hdr, p->permissions);
+        put_denied(&hdr, p, m->reply);
     struct message marked = with_headers(m, &hdr, &sizes);
     if (codec_out_ok(&hdr) &&
         !(creates_consumer(api_call(m->subject)) && screen_create(d, from, a, &marked, p, &takers)))
@@ -549,7 +555,7 @@ bool js_screen(struct delivery *d, struct origin *from, struct account *a, const
                                            permissions_have_grants(p->permissions) &&
                                            (pulls || (!a->system && creates_consumer(call))),
                                 .worker = pulls && leaves_server(d, from, a, m),
-                                .denied = pulls && lists_with_deny(m, p)};
+                                .denied = pulls && tells_denials(m, p)};
     if (marks.granted || marks.worker || marks.denied) {
         *takers = publish_marked(d, from, a, m, p, marks);
         return true;
@@ -607,29 +613,26 @@ struct restored {
     const struct consumer_config *config;
 };
 
-static bool allows_dead_letters(slice permissions, const struct restored *r)
+static bool allows_dead_letters(struct permissions *p, int64_t, const struct restored *r)
 {
     const struct consumer_settings settings = consumer_settings_of(r->config);
-    return json_allows_all(permissions, r->account, &settings);
+    return publisher_may_use(&(struct delivery_publisher){.permissions = p, .allows = may_publish, .ctx = p},
+                             r->account, &settings);
 }
 
-static bool allows_deliveries(slice permissions, const struct restored *r)
+static bool allows_deliveries(struct permissions *p, int64_t delivers, const struct restored *r)
 {
     const slice to = r->config->deliver_subject;
-    struct publisher p = {.memory = NULL};
-    struct js_failure ignored;
-    bool allowed = js_document_read(&publisher_table, &p, permissions, false, &ignored);
-    if (allowed && p.delivers != DELIVERS_ANYWHERE)
-        allowed = (p.delivers == DELIVERS_UNLESS_DENIED ? !any_matches(&p.publish.deny, to)
-                                                        : rules_allow(&p.publish, to)) ||
-                  (rules_allow(&p.subscribe, to) &&
-                   (slice_starts(to, SLICE_LIT("_INBOX")) ||
-                    r->host->captures(r->host, r->account->name, to) != DELIVERY_CAPTURED));
-    js_document_free(&publisher_table, &p);
-    return allowed;
+    return delivers == DELIVERS_ANYWHERE ||
+           (delivers == DELIVERS_UNLESS_DENIED ? !permissions_forbids(p, to) : may_publish(p, to)) ||
+           (permissions_receive(p, to, SLICE_EMPTY) &&
+            (slice_starts(to, SLICE_LIT("_INBOX")) ||
+             r->host->captures(r->host, r->account->name, to) != DELIVERY_CAPTURED));
 }
 
-static bool all_allow(slice list, bool (*allows)(slice permissions, const struct restored *),
+/* Returns whether `allows` is true of the permissions of each publisher in a restore's record. */
+static bool all_allow(slice list,
+                      bool (*allows)(struct permissions *, int64_t delivers, const struct restored *),
                       const struct restored *r)
 {
     struct codec_json json;
@@ -639,7 +642,15 @@ static bool all_allow(slice list, bool (*allows)(slice permissions, const struct
     bool allowed = codec_json_next(&json, &token) == CODEC_JSON_ARRAY;
     while (allowed && (e = codec_json_next(&json, &token)) == CODEC_JSON_OBJECT) {
         slice text;
-        allowed = codec_json_skip(&json, e, &token, &text) && allows(text, r);
+        struct publisher p = {.memory = NULL};
+        struct js_failure ignored;
+        struct permissions *compiled = NULL;
+        if (codec_json_skip(&json, e, &token, &text) &&
+            js_document_read(&publisher_table, &p, text, false, &ignored))
+            compiled = compile(&p);
+        allowed = compiled != NULL && allows(compiled, p.delivers, r);
+        permissions_unref(compiled);
+        js_document_free(&publisher_table, &p);
     }
     return allowed && e == CODEC_JSON_ARRAY_END;
 }

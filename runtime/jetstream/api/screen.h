@@ -37,6 +37,7 @@ struct delivery_host;
 struct delivery_publisher;
 struct message;
 struct origin;
+struct permissions;
 
 /* Implements delivery_host.screen. If the message is such a request, it publishes a clone that carries the
  * result, sets *takers to the number of its receivers, and returns true. Otherwise it returns false, and the
@@ -45,6 +46,8 @@ bool js_screen(struct delivery *, struct origin *, struct account *, const struc
                const struct delivery_publisher *, uint32_t *takers);
 /* Returns false for acks, direct gets and puts, which js_screen passes unseen. The subject begins with $. */
 bool js_needs_screen(slice subject);
+/* Returns whether the subscribe deny list, which must exist, is short enough to accompany every pull. */
+bool js_screen_tells_denials(const struct permissions *);
 
 /* Both return whether the requester, given by its description, may have the consumer's dead letters published
  * in the account. They are true for a consumer without midge.dead_letter. A restore also needs the

@@ -18,6 +18,8 @@ bool catalog_has_captors(struct catalog *, slice account);
 /* Returns whether a stream of the account stores a subject of the pattern. A stream that records every inbox
  * does not count: one on ">", or one with a leading wildcard if the pattern begins with an underscore. */
 bool catalog_stores_replies(struct catalog *, slice account, slice pattern);
+/* The same, but every stream counts. */
+bool catalog_stores_subject(struct catalog *, slice account, slice subject);
 
 /* The catalog may lack the subjects of a stream that is on the disk but not open. These count such streams.
  */
@@ -31,16 +33,12 @@ bool catalog_has_account(struct catalog *, slice account);
  * no such stream or an allocation fails. */
 bool catalog_copy_stream(struct catalog *, slice account, slice stream, struct stream_config *out);
 
-/* Returns whether that consumer exists, and has this deliver subject. */
-bool catalog_delivers_to(struct catalog *, slice account, slice stream, slice consumer, slice subject);
+/* Returns whether the consumer exists. It then copies its configuration, which the caller frees. After an
+ * allocation failure the copy is empty, and so has no filters. */
+bool catalog_copy_consumer(struct catalog *, slice account, slice stream, slice consumer,
+                           struct consumer_config *out);
 
-/* Returns whether the stream exists, and would remove a message that a consumer with this configuration has
- * sent but no client has acknowledged by itself. */
-bool catalog_would_drain(struct catalog *, slice account, slice stream, const struct consumer_config *);
-
-/* Returns whether that consumer exists, and the same holds for it. It then copies its configuration, which
- * the caller frees. After an allocation failure the copy has no filters. */
-bool catalog_find_drain(struct catalog *, slice account, slice stream, slice consumer,
-                        struct consumer_config *out);
+/* Returns whether the stream exists, and removes the messages that its consumers have finished. */
+bool catalog_removes_finished(struct catalog *, slice account, slice stream);
 
 #endif

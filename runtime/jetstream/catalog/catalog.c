@@ -111,6 +111,15 @@ bool catalog_stores_replies(struct catalog *m, slice account, slice pattern)
     return stores;
 }
 
+bool catalog_stores_subject(struct catalog *m, slice account, slice subject)
+{
+    pthread_mutex_lock(&m->lock);
+    const struct catalog_account *a = catalog_account(m, account);
+    const bool stores = a != NULL && subject_owners_find(&a->subject_owners, subject, false) != NULL;
+    pthread_mutex_unlock(&m->lock);
+    return stores;
+}
+
 void catalog_count_unrecovered(struct catalog *m, bool is_unrecovered)
 {
     if (is_unrecovered)
@@ -148,40 +157,26 @@ bool catalog_copy_stream(struct catalog *m, slice account, slice stream, struct 
     return copied;
 }
 
-bool catalog_delivers_to(struct catalog *m, slice account, slice stream, slice consumer, slice subject)
+bool catalog_copy_consumer(struct catalog *m, slice account, slice stream, slice consumer,
+                           struct consumer_config *out)
 {
+    *out = (struct consumer_config){0};
     pthread_mutex_lock(&m->lock);
     const struct catalog_stream *s = find_stream(m, account, stream);
     const struct catalog_consumer *c = s == NULL ? NULL : catalog_consumer(s, consumer);
-    bool delivers = c != NULL && slice_eq(c->config.deliver_subject, subject);
-    pthread_mutex_unlock(&m->lock);
-    return delivers;
-}
-
-static bool drains(const struct catalog_stream *s, const struct consumer_config *c)
-{
-    return s != NULL && s->config.retention != RETENTION_LIMITS && c->ack_policy != CONSUMER_ACK_EXPLICIT;
-}
-
-bool catalog_would_drain(struct catalog *m, slice account, slice stream, const struct consumer_config *c)
-{
-    pthread_mutex_lock(&m->lock);
-    const bool would = drains(find_stream(m, account, stream), c);
-    pthread_mutex_unlock(&m->lock);
-    return would;
-}
-
-bool catalog_find_drain(struct catalog *m, slice account, slice stream, slice consumer,
-                        struct consumer_config *out)
-{
-    pthread_mutex_lock(&m->lock);
-    const struct catalog_stream *s = find_stream(m, account, stream);
-    const struct catalog_consumer *c = s == NULL ? NULL : catalog_consumer(s, consumer);
-    const bool found = c != NULL && drains(s, &c->config);
-    if (found && !consumer_config_copy(out, &c->config))
+    if (c != NULL && !consumer_config_copy(out, &c->config))
         *out = (struct consumer_config){0};
     pthread_mutex_unlock(&m->lock);
-    return found;
+    return c != NULL;
+}
+
+bool catalog_removes_finished(struct catalog *m, slice account, slice stream)
+{
+    pthread_mutex_lock(&m->lock);
+    const struct catalog_stream *s = find_stream(m, account, stream);
+    const bool removes = s != NULL && s->config.retention != RETENTION_LIMITS;
+    pthread_mutex_unlock(&m->lock);
+    return removes;
 }
 
 bool catalog_check_twins(const struct catalog *m, const struct names *siblings, slice name,

@@ -1,10 +1,11 @@
 #include "jetstream/config/effects.h"
 
 #include "jetstream/config/consumer_settings.h"
-#include "jetstream/config/metadata.h"
+#include "jetstream/config/document.h"
 #include "jetstream/config/stream_traits.h"
 
 #include <midge/subject.h>
+#include <stdlib.h>
 
 #define ALL SLICE_LIT(">")
 
@@ -51,6 +52,7 @@ static bool list_destination(const struct lister *l, struct effect e, slice dest
     char text[EFFECT_SUBJECT_MAX];
     struct codec_out out = codec_out_on(text, sizeof text);
     bool is_open = false;
+    e.to = dest;
     for (slice token; !is_open && codec_subject_token(&dest, &token);) {
         const bool is_reference = token.len > 1 && token.ptr[0] == '$' && token.ptr[1] <= '9',
                    is_function = slice_starts(token, SLICE_LIT("{{"));
@@ -86,23 +88,11 @@ static struct subject_mapping republish_of(const struct stream_config *c)
     return is_implicit ? (struct subject_mapping){c->subject_transform.dest, c->subject_transform.dest} : r;
 }
 
-/* Lists a capture or a read, and then again each part of it that the stream's transform, republish or dead
- * letters give other subjects. */
-static bool list_input(const struct lister *l, const struct stream_config *c, struct effect e)
+static bool list_capture(const struct lister *l, const struct stream_config *c, struct effect e)
 {
-    const struct subject_mapping none = {SLICE_EMPTY, SLICE_EMPTY},
-                                 ways[] = {c->has_subject_transform ? c->subject_transform : none,
-                                           c->has_republish ? republish_of(c) : none,
-                                           {ALL, js_metadata_get(&c->metadata, "midge.dead_letter")}};
-    const slice whole = e.subject;
-    bool more = list(l, e);
-    e.renames = true;
-    for (size_t i = 0; more && i < sizeof ways / sizeof ways[0]; i++) {
-        const slice src = or_all(ways[i].src);
-        e.subject = codec_subject_subset(src, whole) ? src : whole;
-        more = !changes_subjects(&ways[i]) || !codec_subject_collide(src, whole) || list(l, e);
-    }
-    return more;
+    e.is_renamed = c->has_subject_transform && changes_subjects(&c->subject_transform) &&
+                   codec_subject_subset(e.subject, or_all(c->subject_transform.src));
+    return list(l, e);
 }
 
 /* ---- mirrors and sources ---- */
@@ -113,11 +103,11 @@ static bool list_reads(const struct lister *l, const struct stream_config *c, co
     struct effect e = {.kind = EFFECT_READ, .setting = "origin", .origin = o, .is_mirror = o == &c->mirror};
     /* An existing consumer delivers what it likes, so the filters of the mirror or source do not count. */
     e.subject = o->has_consumer ? ALL : or_all(o->filter_subject);
-    bool more = (o->subject_transforms.count > 0 && !o->has_consumer) || list_input(l, c, e);
+    bool more = (o->subject_transforms.count > 0 && !o->has_consumer) || list(l, e);
     for (size_t i = 0; more && i < o->subject_transforms.count; i++) {
         e.subject = or_all(transforms[i].src);
-        e.renames = changes_subjects(&transforms[i]);
-        more = list_input(l, c, e) && list_transform(l, &transforms[i]);
+        e.is_renamed = changes_subjects(&transforms[i]);
+        more = list(l, e) && list_transform(l, &transforms[i]);
     }
     return more;
 }
@@ -148,16 +138,20 @@ static bool list_mirror(const struct lister *l, const struct stream_config *c)
 
 /* ---- streams and consumers ---- */
 
-static bool list_dead_letters(const struct lister *l, const struct consumer_config *c)
+static bool list_settings(const struct lister *l, const struct consumer_config *c)
 {
     char text[EFFECT_SUBJECT_MAX];
     struct codec_out out = codec_out_on(text, sizeof text);
     const struct consumer_settings settings = consumer_settings_of(c);
+    if (settings.order_by == ORDER_BY_HEADER &&
+        !list(l, (struct effect){.kind = EFFECT_KEY, .setting = "midge.order_by", .to = settings.header}))
+        return false;
     if (settings.dead_letter.len == 0)
         return true;
     consumer_settings_put_pattern(&settings, &out);
     return list(l, (struct effect){.kind = EFFECT_DEAD_LETTER,
                                    .setting = "midge.dead_letter",
+                                   .to = settings.dead_letter,
                                    .subject = codec_out_ok(&out) ? codec_out_slice(&out) : ALL});
 }
 
@@ -180,16 +174,16 @@ bool stream_effects(const struct stream_config *c, effect_fn fn, void *ctx)
     const bool has_origins = c->has_mirror || c->sources.count > 0;
     struct effect capture = {.kind = EFFECT_CAPTURE, .setting = "stream subject", .subject = c->name};
     bool more = list_outputs(&l, c, has_origins) &&
-                (has_origins || c->subjects.count > 0 || c->name.len == 0 || list_input(&l, c, capture));
+                (has_origins || c->subjects.count > 0 || c->name.len == 0 || list_capture(&l, c, capture));
     for (size_t i = 0; more && i < c->subjects.count; i++) {
         capture.subject = c->subjects.items[i];
-        more = list_input(&l, c, capture);
+        more = list_capture(&l, c, capture);
     }
     for (size_t i = 0; more && i < c->sources.count; i++)
         more = list_origin(&l, c, stream_config_source(c, i));
     struct codec_json_pair room[CONSUMER_SETTINGS];
     const struct consumer_config inherited = consumer_settings_of_stream(c, room);
-    return more && (!c->has_mirror || list_mirror(&l, c)) && list_dead_letters(&l, &inherited);
+    return more && (!c->has_mirror || list_mirror(&l, c)) && list_settings(&l, &inherited);
 }
 
 bool consumer_effects(const struct consumer_config *c, effect_fn fn, void *ctx)
@@ -199,7 +193,7 @@ bool consumer_effects(const struct consumer_config *c, effect_fn fn, void *ctx)
                                    .setting = "deliver_subject",
                                    .subject = c->deliver_subject,
                                    .queue = c->deliver_group};
-    return (deliver.subject.len == 0 || list(&l, deliver)) && list_dead_letters(&l, c);
+    return (deliver.subject.len == 0 || list(&l, deliver)) && list_settings(&l, c);
 }
 
 /* ---- comparing ---- */
@@ -219,10 +213,39 @@ bool effect_includes(const struct effect *wide, const struct effect *narrow)
 {
     const bool is_input = wide->kind == EFFECT_CAPTURE || wide->kind == EFFECT_READ;
     return wide->kind == narrow->kind && is_same_origin(wide->origin, narrow->origin) &&
-           wide->renames >= narrow->renames && wide->is_mirror == narrow->is_mirror &&
-           slice_eq(wide->from, narrow->from) &&
+           wide->is_mirror == narrow->is_mirror && slice_eq(wide->from, narrow->from) &&
+           slice_eq(wide->to, narrow->to) &&
            (is_input ? codec_subject_subset(narrow->subject, wide->subject)
                      : slice_eq(narrow->subject, wide->subject));
+}
+
+static bool put_effect(void *out, const struct effect *e)
+{
+    static const struct stream_source none;
+    const struct stream_source *o = e->origin != NULL ? e->origin : &none;
+    const uint8_t flags[] = {e->kind, e->is_renamed, e->is_mirror, o->has_external, o->has_consumer};
+    const slice parts[] = {slice_make(flags, sizeof flags),
+                           e->subject,
+                           e->from,
+                           e->to,
+                           o->name,
+                           o->external.api,
+                           o->consumer.name};
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        codec_out_put(out, slice_make(&parts[i].len, sizeof parts[i].len));
+        codec_out_put(out, parts[i]);
+    }
+    return codec_out_ok(out);
+}
+
+bool stream_effects_equal(const struct stream_config *a, const struct stream_config *b)
+{
+    struct codec_out x = js_out(), y = js_out();
+    const bool are_equal = stream_effects(a, put_effect, &x) && stream_effects(b, put_effect, &y) &&
+                           slice_eq(codec_out_slice(&x), codec_out_slice(&y));
+    free(x.ptr);
+    free(y.ptr);
+    return are_equal;
 }
 
 static bool does_not_cover(void *wanted, const struct effect *e)

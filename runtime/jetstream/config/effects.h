@@ -5,7 +5,7 @@
  * here. The list leaves out the subjects that the server derives from the asset's own name or from a random
  * number: its gets, acks, advisories and inboxes.
  *
- * The functions are pure, allocate nothing and cannot fail. They accept a configuration that was not
+ * The functions are pure, and only stream_effects_equal allocates. They accept a configuration that was not
  * validated, and any thread may call them.
  *
  * Tests: test_on_behalf, test_guard_sim */
@@ -23,6 +23,7 @@ enum effect_kind {
     EFFECT_PUBLISH,     /* It publishes messages on the subject. */
     EFFECT_DELIVER,     /* A consumer delivers to the subject, for subscribers in `queue`. */
     EFFECT_DEAD_LETTER, /* A consumer publishes dead letters on the subject; api/screen.h authorizes that. */
+    EFFECT_KEY,         /* A consumer orders by a header, whose values its info shows. It has no subject. */
 };
 
 /* The slices are valid during the call that gets the effect. */
@@ -30,13 +31,13 @@ struct effect {
     enum effect_kind kind;
     const char *setting; /* names the cause in a refusal */
     slice subject;       /* a pattern */
-    /* For a rename or a publish: the pattern of the messages that it takes. */
-    slice from;
+    /* For a rename or a publish: the pattern of the messages that it takes, and the destination as it is
+     * configured. `to` also has the header of a key, and the setting of dead letters. */
+    slice from, to;
     const struct stream_source *origin; /* NULL: the effect concerns no mirror or source */
     slice queue;
-    /* For a capture or a read: the messages can appear under another subject, where no deny entry knows
-     * them. */
-    bool renames;
+    /* For a capture or a read: a transform stores all these messages under other subjects. */
+    bool is_renamed;
     bool is_mirror;
 };
 
@@ -51,6 +52,10 @@ bool consumer_effects(const struct consumer_config *, effect_fn fn, void *ctx);
 
 /* Returns whether whatever has the effect `wide` already does all that `narrow` does. */
 bool effect_includes(const struct effect *wide, const struct effect *narrow);
+
+/* Returns whether both configurations have the same effects, in the same order. Returns false on allocation
+ * failure. */
+bool stream_effects_equal(const struct stream_config *, const struct stream_config *);
 
 /* Both return whether an effect of that kind covers the subject. */
 bool stream_has_effect(const struct stream_config *, enum effect_kind, slice subject);

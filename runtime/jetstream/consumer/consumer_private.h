@@ -69,6 +69,8 @@ struct request {
     bool has_id;
     uint8_t id[PIN_ID]; /* its pin id; zeroed if that had the wrong length */
     slice group;        /* like `reply`, points into `text` */
+    slice denied;       /* the same for its worker's deny entries, each followed by a space */
+    bool is_checked;    /* The worker's connection is on this server, and refuses what those entries cover. */
     slice reply;
     uint8_t text[];
 };
@@ -134,7 +136,11 @@ struct workers {
     } * runs;
     size_t count, cap;
     struct worker_run last; /* a copy of the last run */
-    struct seqmap others;   /* Maps the messages of all other deliveries to their workers, in `a`. */
+    /* Maps the messages of all other deliveries to their workers, in `a`. For a delivery that was withheld,
+     * `b` is that of its pending entry. */
+    struct seqmap others;
+    uint64_t withheld; /* a message that was withheld, and stays the same while that lasts; or 0 */
+    char *deny_entry;  /* the entry that has withheld it, or NULL if that is not known */
     char **servers;
     size_t server_count;
 };
@@ -593,6 +599,12 @@ static inline void workers_note(struct consumer *c, uint64_t seq, bool is_in_ord
 /* Writes the member `worker` for a pending message, if this leader knows it. With the sequence 0 it writes
  * `last_worker`, which has got the latest first delivery. */
 void workers_write(struct codec_json_writer *, const struct consumer *, uint64_t seq);
+/* Notes that no receiver may get the message, which is now pending or still the next one. `r` is the last
+ * pull that it was offered to, or NULL. */
+void workers_withhold(struct consumer *, const struct store_msg *, const struct request *r);
+bool is_withheld(const struct consumer *, uint64_t seq);
+/* Returns the entry of the pull's deny list that covers the subject, or an empty slice. */
+slice deny_entry_of(const struct request *, slice subject);
 /* Forgets all deliveries. The workers of waiting pull requests stay valid. */
 void workers_reset(struct consumer *);
 void workers_free(struct consumer *);

@@ -153,6 +153,16 @@ static void find_exhausted(const struct consumer *c, struct finding about, const
                        e != NULL ? "at least " : "", count, first);
 }
 
+static void find_withheld(const struct consumer *c, struct finding about, const struct finding_sink *sink)
+{
+    const char *entry = c->workers.deny_entry;
+    about.stamp = c->workers.withheld;
+    if (is_withheld(c, c->workers.withheld))
+        problem_report(sink, PROBLEM_MESSAGE_WITHHELD, about, "message %llu%s%.200s",
+                       (unsigned long long)c->workers.withheld, entry != NULL ? ", by the deny entry " : "",
+                       entry != NULL ? entry : "");
+}
+
 /* A stream with limits retention removes messages by design, so there only a consumer in use counts. */
 static void find_missed(const struct consumer *c, int64_t now, struct finding about,
                         const struct finding_sink *sink)
@@ -183,6 +193,7 @@ void consumer_find_problems(const struct consumer *c, int64_t now, struct findin
         problem_report(sink, PROBLEM_KEY_STOPPED, about, "dead letters that hold a key: %llu",
                        (unsigned long long)state_of(c)->held);
     find_exhausted(c, about, sink);
+    find_withheld(c, about, sink);
     find_missed(c, now, about, sink);
     /* The consumer of a mirror or source gets its own text, because the operator has not created it. A pause
      * counts too, because it stops that mirror or source without an error. */

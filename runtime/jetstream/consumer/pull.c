@@ -136,9 +136,28 @@ static bool admit_no_wait(struct consumer *c, const struct consumer_request *r, 
 /* A client that mistakes seconds for nanoseconds must not keep a thread busy. */
 #define HEARTBEAT_MIN (NS_PER_SECOND / 1000)
 
-static struct request *make_request(const struct codec_pull *p, slice reply, int64_t now)
+/* Appends the deny entries in a pull's headers, each with a space. */
+static void put_denied(slice hdr, struct codec_out *out)
 {
-    struct request *r = must_calloc(1, sizeof *r + reply.len + p->group.len);
+    for (slice value; hdr.len > 0 && codec_headers_get(hdr, SLICE_LIT(UNFINISHED_DENIED_HEADER), &value);) {
+        codec_out_put(out, value);
+        codec_out_byte(out, ' ');
+        hdr = slice_from(hdr, (size_t)(value.ptr - hdr.ptr) + value.len);
+    }
+}
+
+static struct request *make_request(const struct codec_pull *p, const struct consumer_request *asked,
+                                    int64_t now)
+{
+    enum { DENIED_MAX = 2048 }; /* bytes; servers send fewer */
+    uint8_t room[DENIED_MAX];
+    struct codec_out out = codec_out_on(room, sizeof room);
+    put_denied(asked->hdr, &out);
+    const slice reply = asked->reply, denied = codec_out_ok(&out) ? codec_out_slice(&out) : SLICE_LIT("> ");
+    struct request *r = must_calloc(1, sizeof *r + reply.len + p->group.len + denied.len);
+    r->denied =
+        slice_make(memcpy(r->text + reply.len + p->group.len, slice_ptr(denied), denied.len), denied.len);
+    r->is_checked = asked->cid != 0 && slice_starts(reply, SLICE_LIT("_INBOX"));
     memcpy(r->text, slice_ptr(reply), reply.len);
     memcpy(r->text + reply.len, slice_ptr(p->group), p->group.len);
     r->reply = slice_make(r->text, reply.len);
@@ -197,7 +216,7 @@ static void queue_request(struct consumer *c, const struct consumer_request *ask
     }
     if (!admit_no_wait(c, asked, p, now))
         return;
-    struct request *r = make_request(p, asked->reply, now);
+    struct request *r = make_request(p, asked, now);
     if (has_memory(c, asked->reply) && waiting_add(c, r)) {
         r->worker = worker_of_request(c, asked);
         if (!asked->late || !p->no_wait)

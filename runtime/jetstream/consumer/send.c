@@ -67,9 +67,11 @@ static bool would_lose_withheld(const struct consumer *c)
 
 /* Goes on after a message that no subscriber or waiting pull may get. With acks it becomes pending, so that
  * another receiver can get it after the ack wait. */
-static enum sent pass_forbidden(struct consumer *c, const struct candidate *m, int64_t now)
+static enum sent pass_forbidden(struct consumer *c, const struct candidate *m, const struct request *r,
+                                int64_t now)
 {
     if (would_lose_withheld(c)) { /* The consumer waits for a receiver that may get it. */
+        workers_withhold(c, &m->msg, r);
         (void)retry_later(c, now);
         return SENT_FULL;
     }
@@ -78,30 +80,41 @@ static enum sent pass_forbidden(struct consumer *c, const struct candidate *m, i
         return SENT_ELSE;
     }
     enum sent sent = record(c, m, now);
-    workers_note(c, m->msg.seq, false, 0);
+    workers_withhold(c, &m->msg, r);
     consumer_delivery_not_sent(c, m->msg.seq, stamp_of(c, now));
     return sent == SENT ? SENT_ELSE : sent;
 }
 
-static enum consumer_verdict deliver_to_sink(const struct consumer *c, slice to, slice reply,
-                                             const struct store_msg *m)
+/* A worker's server drops a denied message unnoticed, so a push consumer surveys before each redelivery. */
+static inline enum consumer_verdict deliver_to_sink(const struct consumer *c, const struct request *r,
+                                                    slice reply, const struct store_msg *m, bool is_again)
 {
-    const struct consumer_message out = {
-        .to = to, .subject = m->subject, .reply = reply, .hdr = m->hdr, .data = m->data, .seq = m->seq};
-    const enum consumer_verdict v = would_lose_withheld(c) && c->sink->survey != NULL
-                                        ? c->sink->survey(c->ctx, &out, (uint64_t)c->bound_at)
-                                        : CONSUMER_TAKEN;
-    return v == CONSUMER_TAKEN ? c->sink->deliver(c->ctx, &out) : v;
+    const struct consumer_message out = {.to = r != NULL ? r->reply : c->config.deliver_subject,
+                                         .subject = m->subject,
+                                         .reply = reply,
+                                         .hdr = m->hdr,
+                                         .data = m->data,
+                                         .seq = m->seq};
+    const enum consumer_verdict v =
+        (would_lose_withheld(c) || (is_again && !c->config.sourcing)) && c->sink->survey != NULL
+            ? c->sink->survey(c->ctx, &out, (uint64_t)c->bound_at)
+            : CONSUMER_TAKEN;
+    if (v != CONSUMER_TAKEN)
+        return v;
+    return r != NULL && r->denied.len > 0 && !r->is_checked && deny_entry_of(r, m->subject).len > 0
+               ? CONSUMER_FORBIDDEN
+               : c->sink->deliver(c->ctx, &out);
 }
 
 static enum sent push(struct consumer *c, const struct candidate *m, const struct store_msg *msg, slice reply,
                       int64_t now)
 {
     slice to = c->config.deliver_subject;
-    enum consumer_verdict v = deliver_to_sink(c, to, reply, msg);
+    enum consumer_verdict v =
+        deliver_to_sink(c, NULL, reply, msg, m->count > 1 && !c->stream->traits.has_offline_readers);
     c->blocked = v == CONSUMER_BACKPRESSURE;
     if (v == CONSUMER_FORBIDDEN)
-        return pass_forbidden(c, m, now);
+        return pass_forbidden(c, m, NULL, now);
     if (v == CONSUMER_NO_INTEREST)
         set_timer(c, TIMER_READY, now + RETRY);
     if (v != CONSUMER_TAKEN)
@@ -149,17 +162,17 @@ static enum sent serve(struct consumer *c, const struct candidate *m, struct sto
     if (c->config.priority_policy == PRIORITY_PINNED_CLIENT &&
         !add_header(room, &msg->hdr, SLICE_LIT("Nats-Pin-Id"), slice_make(c->pin, is_pinned(c) ? PIN_ID : 0)))
         return retry_later(c, now);
-    enum consumer_verdict v = deliver_to_sink(c, r->reply, reply, msg);
+    enum consumer_verdict v = deliver_to_sink(c, r, reply, msg, false);
     for (int64_t others = c->waiting.count - 1; v == CONSUMER_FORBIDDEN && others > 0; others--) {
         waiting_requeue(c, r);
         if ((r = choose_request(c, size, m->counted, now)) == NULL)
             break;
         if (r->ticket > c->checked_ticket)
             return SENT_WAIT;
-        v = deliver_to_sink(c, r->reply, reply, msg);
+        v = deliver_to_sink(c, r, reply, msg, false);
     }
     if (v == CONSUMER_FORBIDDEN)
-        return pass_forbidden(c, m, now);
+        return pass_forbidden(c, m, r, now);
     if (v == CONSUMER_BACKPRESSURE) {
         r->blocked = c->blocked = true;
         return SENT_ELSE;

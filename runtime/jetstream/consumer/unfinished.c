@@ -24,9 +24,19 @@ enum {
     DENIED_MAX = 64, /* With more deny entries, no subject is shown. */
 };
 
-enum state { WITH_WORKER, DUE, DELAYED, EXHAUSTED, AWAITS_KEY, AWAITS_DEAD_LETTER, HELD, NOT_UNFINISHED };
-static const char *const state_names[] = {"with_worker",        "due", "delayed", "exhausted", "awaits_key",
-                                          "awaits_dead_letter", "held"};
+enum state {
+    WITH_WORKER,
+    DUE,
+    DELAYED,
+    EXHAUSTED,
+    AWAITS_KEY,
+    AWAITS_DEAD_LETTER,
+    HELD,
+    WITHHELD,
+    NOT_UNFINISHED
+};
+static const char *const state_names[] = {"with_worker",        "due",  "delayed", "exhausted", "awaits_key",
+                                          "awaits_dead_letter", "held", "withheld"};
 
 static enum state state_of_message(const struct consumer *c, uint64_t seq)
 {
@@ -37,7 +47,8 @@ static enum state state_of_message(const struct consumer *c, uint64_t seq)
                                                  : EXHAUSTED;
     if (consumer_is_mark(e->b))
         return e->b == CONSUMER_WAITING ? AWAITS_KEY : consumer_is_held(e->b) ? HELD : AWAITS_DEAD_LETTER;
-    return seq_queue_has(&c->again, seq)              ? DUE
+    return is_withheld(c, seq)                        ? WITHHELD
+           : seq_queue_has(&c->again, seq)            ? DUE
            : remark_on(c, REMARK_DELAYED, seq).a != 0 ? DELAYED
                                                       : WITH_WORKER;
 }
@@ -153,7 +164,7 @@ static void put_times(struct codec_json_writer *w, const struct consumer *c, uin
         return;
     const int64_t sent = wall_of(c, delivered_at(c, e)), due = sent + ack_wait_of(c, seq);
     const uint64_t delayed_at = remark_on(c, REMARK_DELAYED, seq).a;
-    if (state == WITH_WORKER)
+    if (state == WITH_WORKER || state == WITHHELD)
         js_time_put(w, "since", sent);
     else if (state == DUE)
         js_time_put(w, "since", due <= wall_of(c, now) ? due : sent);
@@ -181,6 +192,9 @@ static bool put_message(struct codec_json_writer *w, const struct consumer *c, c
         js_time_put(w, "stored", m.ts);
     codec_json_put_string(w, "state", slice_str(state_names[state]));
     codec_json_put_uint(w, "deliveries", deliveries_of(c, seq));
+    if (state == WITHHELD && rc == STORE_OK && c->workers.deny_entry != NULL &&
+        codec_subject_matches(slice_str(c->workers.deny_entry), m.subject))
+        codec_json_put_string(w, "deny_entry", slice_str(c->workers.deny_entry));
     put_times(w, c, seq, state, now);
     codec_json_object_end(w);
     return true;

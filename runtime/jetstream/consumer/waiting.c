@@ -164,8 +164,14 @@ static int64_t check_absent(struct consumer *c, int64_t now)
 
 void waiting_refuse(struct consumer *c, struct request *r, const char *status)
 {
-    answer(c, r->reply, "NATS/1.0 %s\r\nNats-Pending-Messages: %lld\r\nNats-Pending-Bytes: %lld\r\n\r\n",
-           status, r->no_batch ? 0LL : (long long)r->left, (long long)r->bytes_left);
+    /* An error status would also end the pulls of workers that share the consumer with less restricted ones.
+     */
+    const bool tells =
+        r->denied.len > 0 && c->workers.deny_entry != NULL && is_withheld(c, c->workers.withheld);
+    answer(c, r->reply,
+           "NATS/1.0 %s\r\nNats-Pending-Messages: %lld\r\nNats-Pending-Bytes: %lld\r\n%s%.200s%s\r\n", status,
+           r->no_batch ? 0LL : (long long)r->left, (long long)r->bytes_left,
+           tells ? "Midge-Withheld-By: " : "", tells ? c->workers.deny_entry : "", tells ? "\r\n" : "");
     waiting_end(c, r);
 }
 

@@ -5,7 +5,8 @@
 #include "jetstream/config/metadata.h"
 #include <strings.h>
 
-#define UNREAD_TEXT "has messages to deliver, and no client has read it for a minute"
+#define UNREAD_TEXT   "has messages to deliver, and no client has read it for a minute"
+#define WITHHELD_TEXT "withholds a message, because a subscribe deny entry of its reader covers the subject"
 
 /* ---- settings ---- */
 
@@ -110,15 +111,15 @@ void warnings_write(struct codec_json_writer *w, const struct consumer *c, int64
         codec_json_put_string(w, "midge_problem", slice_str(problem));
     if (c->missed.count > 0)
         codec_json_put_uint(w, "midge_missed", c->missed.count);
-    for (size_t i = 0; i < WARNINGS; i++) {
-        if (!warnings[i].applies(c))
+    for (size_t i = 0; i <= WARNINGS; i++) {
+        if (i < WARNINGS ? !warnings[i].applies(c) : !is_withheld(c, c->workers.withheld))
             continue;
         if (!any) {
             codec_json_key(w, SLICE_LIT("midge_warnings"));
             codec_json_array(w);
         }
         any = true;
-        codec_json_string(w, slice_str(warnings[i].text));
+        codec_json_string(w, slice_str(i < WARNINGS ? warnings[i].text : WITHHELD_TEXT));
     }
     if (any)
         codec_json_array_end(w);

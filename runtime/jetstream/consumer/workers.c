@@ -10,6 +10,7 @@
 #include "jetstream/consumer/unfinished.h"
 
 #include <midge/headers.h>
+#include <midge/subject.h>
 
 enum { SERVER_SHIFT = 56, SERVERS_MAX = 255, RUNS_MIN = 16, OTHERS_SPARE = 256 };
 #define CID_MASK ((UINT64_C(1) << SERVER_SHIFT) - 1)
@@ -93,7 +94,50 @@ void workers_add(struct consumer *c, uint64_t seq, bool is_in_order, uint64_t wo
     }
     if (w->others.count > 2 * state_of(c)->pending.count + OTHERS_SPARE)
         drop_finished_others(w, &state_of(c)->pending);
-    seqmap_put(&w->others, seq)->a = worker;
+    struct seqmap_entry *e = seqmap_put(&w->others, seq);
+    e->a = worker;
+    e->b = 0;
+}
+
+slice deny_entry_of(const struct request *r, slice subject)
+{
+    for (slice rest = r->denied; rest.len > 0;) {
+        const slice entry =
+            slice_first(rest, (size_t)((const uint8_t *)memchr(rest.ptr, ' ', rest.len) - rest.ptr));
+        if (codec_subject_matches(entry, subject))
+            return entry;
+        rest = slice_from(rest, entry.len + 1);
+    }
+    return SLICE_EMPTY;
+}
+
+bool is_withheld(const struct consumer *c, uint64_t seq)
+{
+    if (seq == 0 || c->workers.withheld == 0)
+        return false;
+    const struct seqmap_entry *pending = awaits_ack(c, seq), *e = seqmap_get(&c->workers.others, seq);
+    if (pending != NULL)
+        return e != NULL && e->b != 0 && e->b == pending->b;
+    struct store_state st;
+    store_state(c->stream->store, &st);
+    return seq == c->workers.withheld && seq >= c->next && seq >= st.first;
+}
+
+void workers_withhold(struct consumer *c, const struct store_msg *m, const struct request *r)
+{
+    struct workers *w = &c->workers;
+    const struct seqmap_entry *pending = awaits_ack(c, m->seq);
+    if (pending != NULL) {
+        workers_add(c, m->seq, false, r != NULL ? r->worker : 0);
+        seqmap_put(&w->others, m->seq)->b = pending->b;
+    }
+    if (is_withheld(c, w->withheld))
+        return;
+    const slice entry = r != NULL ? deny_entry_of(r, m->subject) : SLICE_EMPTY;
+    w->withheld = m->seq;
+    free(w->deny_entry);
+    w->deny_entry =
+        entry.len > 0 && codec_headers_value_is_valid(entry) ? must_text(entry.ptr, entry.len) : NULL;
 }
 
 static uint64_t find_worker(const struct consumer *c, uint64_t seq)
@@ -137,6 +181,7 @@ void workers_reset(struct consumer *c)
 {
     struct workers *w = &c->workers;
     free(w->runs);
+    free(w->deny_entry);
     seqmap_free(&w->others);
     *w = (struct workers){.servers = w->servers, .server_count = w->server_count};
 }

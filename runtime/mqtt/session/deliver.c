@@ -224,9 +224,11 @@ uint8_t mqtt_retain_flag(uint32_t options, slice hdr)
 
 static bool denies(const struct delivery *d, struct client *to, const struct sub *sub, slice subject)
 {
-    return (sub->flags & CLIENT_SUB_FILTERED) &&
-           (!client_may_receive(to, d, d->account, subject, sub_queue(sub)) ||
-            client_is_kept_from_inbox(to, sub, subject));
+    if (!(sub->flags & CLIENT_SUB_FILTERED) || (client_may_subscribe(to, subject, sub_queue(sub)) &&
+                                                !client_is_kept_from_inbox(to, sub_subject(sub), subject)))
+        return false;
+    client_withhold(to, d, d->account, subject, sub_queue(sub));
+    return true;
 }
 
 /* A device can name its topic as the response topic of a get, or get a consumer's messages from another
@@ -234,9 +236,7 @@ static bool denies(const struct delivery *d, struct client *to, const struct sub
 static bool denies_stored(const struct delivery *d, struct client *to, const struct sub *sub,
                           const struct message *m)
 {
-    return client_hides_stored(to) &&
-           (m->shown.len > 0 ? !permissions_deliver(to->principal.perms, m->shown, sub_queue(sub))
-                             : client_judge_get(to, d, sub, m) != GET_REPLY_ALLOWED);
+    return to->principal.denies_reading && client_withholds_stored(to, d, sub_queue(sub), m);
 }
 
 static bool begins(slice s, const char *with)

@@ -17,8 +17,8 @@ enum { COUNT_DEFAULT = 100, PAGE_MAX = 1000, KNOWN_MAX = 256, STATUS_PUSH = 409,
 #define LOOKUP_WAIT (2 * NS_PER_SECOND)
 
 const struct flag pending_flags[] = {
-    {"state", FLAG_CHOICE, "with_worker|due|delayed|exhausted|awaits_key|awaits_dead_letter|held", "state",
-     "only messages in this state"},
+    {"state", FLAG_CHOICE, "with_worker|due|delayed|exhausted|awaits_key|awaits_dead_letter|held|withheld",
+     "state", "only messages in this state"},
     {"from", FLAG_NUMBER, "SEQUENCE", NULL, "start at this message"},
     {"count", FLAG_NUMBER, "N", NULL, "show N messages (100); -1 shows all"},
     FLAG_JSON_LINES,
@@ -97,6 +97,12 @@ static slice describe_worker(slice entry)
                       CLI_S(optional_part(", closed: ", json_get_text(w, "reason"))));
 }
 
+static slice describe_state(slice entry)
+{
+    return cli_format("%.*s%.*s", CLI_S(json_get_text(entry, "state")),
+                      CLI_S(optional_part(" by ", json_get_text(entry, "deny_entry"))));
+}
+
 /* ---- the list ---- */
 
 /* Requests a page. Returns the status of the reply, or STATUS_NO_RESPONDERS after a timeout too. */
@@ -154,7 +160,7 @@ static void add_row(struct output_table *t, slice entry, int64_t now)
 {
     output_table_add(t, (slice[]){json_get(entry, "stream_seq"), json_get_text(entry, "subject"),
                                   time_between(json_get_time(entry, "stored"), now),
-                                  json_get(entry, "deliveries"), json_get_text(entry, "state"),
+                                  json_get(entry, "deliveries"), describe_state(entry),
                                   time_between(json_get_time(entry, "since"), now),
                                   time_between(now, json_get_time(entry, "until")), describe_worker(entry)});
 }
@@ -180,8 +186,7 @@ slice pending_describe_oldest(slice stream, slice consumer)
     const int64_t now = json_get_time(page, "ts"), since = json_get_time(entry, "since");
     return cli_format("message %lld is %.*s old and %.*s%.*s; deliveries: %lld%.*s",
                       (long long)json_get_int(entry, "stream_seq"),
-                      CLI_S(time_between(json_get_time(entry, "stored"), now)),
-                      CLI_S(json_get_text(entry, "state")),
+                      CLI_S(time_between(json_get_time(entry, "stored"), now)), CLI_S(describe_state(entry)),
                       CLI_S(optional_part(" for ", since != 0 ? time_between(since, now) : SLICE_EMPTY)),
                       (long long)json_get_int(entry, "deliveries"),
                       CLI_S(optional_part("; worker: ", describe_worker(entry))));

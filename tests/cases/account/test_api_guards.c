@@ -199,7 +199,7 @@ static const struct {
     {"S", ",'sources':[{'name':'HR','subject_transforms':[{'src':'hr.open.a','dest':'a'}]}]", true},
     {"S", ",'sources':[{'name':'HR','subject_transforms':[{'src':'hr.open.a'},{'src':'hr.pay'}]}]", false},
     {"S", ",'mirror':{'name':'OPEN','consumer':{'name':'c','deliver_subject':'other'}}", false},
-    {"S", ",'mirror':{'name':'FAR','external':{'api':'$JS.far.API'}}", true},
+    {"S", ",'mirror':{'name':'FAR','external':{'api':'$JS.far.API'},'filter_subject':'far.>'}", true},
     {"S", ",'mirror':{'name':'OPEN','external':{'api':'$JS.far.API'}}", false},
 };
 
@@ -207,6 +207,7 @@ static void test_a_stream_reads_only_what_its_creator_may(void)
 {
     start(LISTEN JETSTREAM "hardening { check_reads: true }\n" CREATOR);
     struct sim_client *c = log_in("u");
+    CU_ASSERT(creates(log_in("admin"), "OPEN", ",'subjects':['open.>']"));
     for (size_t i = 0; i < COUNT(streams); i++) {
         CU_ASSERT_EQUAL(creates(c, streams[i].name, streams[i].members), streams[i].is_allowed);
         api(c, text_of("STREAM.DELETE.%s", streams[i].name), "");

@@ -1,6 +1,7 @@
 /* What the server does on a user's behalf: the default rules for reply subjects, streams and consumers,
  * beside the strict ones and none. The simulation `behalf` has the random cases. */
 #include "server/config/options.h"
+#include "server/server_private.h"
 #include "sim/json_edit.h"
 #include "simulations/guard/guard_rig.h"
 
@@ -87,8 +88,9 @@ static void play(const char *permissions, const struct row *rows, size_t count)
 #define RESTORE(members) "STREAM.RESTORE.R", "{'config':{" members "}}"
 #define PUSH(stream, to) \
     "CONSUMER.CREATE." stream, "{'stream_name':'" stream "','config':{'deliver_subject':" to "}}"
-#define EXTERNAL(name, more) \
-    "'mirror':{'name':'" name "','external':{'api':'team.api','deliver':'team.to'}}" more
+#define EXTERNAL(name, more)  \
+    "'mirror':{'name':'" name \
+    "','filter_subject':'far.>','external':{'api':'team.api','deliver':'team.to'}}" more
 
 static void test_a_team_configures_only_what_it_may_do(void)
 {
@@ -150,14 +152,15 @@ static void test_only_deny_entries_hold_an_administrator(void)
         {STREAM("'subjects':['_INBOX_other.>']"), OFF, "it includes inboxes"},
         {STREAM("'subjects':['a'],'republish':{'src':'a','dest':'alarm'}"), OFF,
          "publish has the deny entry 'alarm'"},
-        {STREAM("'sources':[{'name':'HR'}]"), ALWAYS, NULL},
+        {STREAM("'sources':[{'name':'HR'}]"), OFF, "(copy of 'HR')"},
+        {STREAM("'sources':[{'name':'HR','filter_subject':'hr.news'}]"), ALWAYS, NULL},
         {STREAM("'sources':[{'name':'HR','subject_transforms':[{'src':'>','dest':'x.>'}]}]"), OFF,
          "'hr.stock.*'"},
-        {STREAM("'mirror':{'name':'HR'},'republish':{'src':'>','dest':'x.>'}"), OFF, "renamed copy"},
+        {STREAM("'mirror':{'name':'HR'},'republish':{'src':'>','dest':'x.>'}"), OFF, "needs a filter"},
         {STREAM("'sources':[{'name':'OPEN','subject_transforms':[{'src':'>','dest':'x.>'}]}]"), ALWAYS, NULL},
         {STREAM("'sources':[{'name':'JOBS'}]"), OFF, "(origin 'JOBS')"},
-        {STREAM(
-             "'mirror':{'name':'FAR','external':{'api':'$JS.far.API','deliver':'far'}},'mirror_direct':true"),
+        {STREAM("'mirror':{'name':'FAR','external':{'api':'$JS.far.API','deliver':'far'},'filter_subject':'"
+                "far.>'},'mirror_direct':true"),
          USUAL, NULL},
         {PUSH("OPEN", "'deliver.billing'"), USUAL, NULL},
         {PUSH("OPEN", "'alarm'"), OFF, "deny entry 'alarm'"},
@@ -486,16 +489,22 @@ static void test_a_hub_passes_only_an_administrators_restore_to_an_import(void)
     }
 }
 
-static void test_a_reload_changes_no_level(void)
+static void test_a_reload_changes_the_levels_of_open_connections(void)
 {
-    static const char *const keys[] = {"check_targets", "check_reads"};
-    for (size_t i = 0; i < 2 * COUNT(keys); i++) {
-        const char *const configs[] = {LISTEN, token_format(LISTEN "hardening { %s: false }", keys[i / 2])};
-        start(configs[i % 2]);
-        CU_ASSERT_FALSE(sim_server_reload(server, configs[1 - i % 2]));
-        CU_ASSERT(sim_server_reload(server, configs[i % 2]));
-        end();
+    static const char lists[] = "publish: ask, subscribe: [mine, '_INBOX.>']";
+    static const unsigned levels[] = {OFF, DEFAULT, STRICT, OFF, STRICT, DEFAULT};
+    start(config_with(DEFAULT, lists));
+    struct sim_client *c = log_in("u");
+    for (size_t i = 0; i < COUNT(levels); i++) {
+        CU_ASSERT(sim_server_reload(server, config_with(levels[i], lists)));
+        sim_server_run(server, SECOND);
+        CU_ASSERT_EQUAL(has(sim_client_sync(c), "\"_INBOX.>\" (sid"), i > 0 && levels[i - 1] == OFF);
+        CU_ASSERT_EQUAL(may_name(c, "ask", "results"), levels[i] == OFF);
+        CU_ASSERT_EQUAL(may_name(c, "ask", "mine"), levels[i] != STRICT);
+        sim_client_send(c, "SUB _INBOX.> 7\r\n");
+        CU_ASSERT_EQUAL(has(sim_client_sync(c), "Violation"), levels[i] != OFF);
     }
+    end();
 }
 
 static void test_a_one_way_link_carries_requests_without_their_reply_subjects(void)
@@ -541,6 +550,34 @@ static void test_a_router_passes_on_a_reply_subject(void)
     end();
 }
 
+static void test_a_received_inbox_passes_once(void)
+{
+    start(config_with(DEFAULT, "publish: back, subscribe: front"));
+    struct sim_client *admin = log_in("admin"), *c = log_in("u");
+    sim_client_send(c, "SUB front 1\r\n");
+    add_stream(admin, "KEPT", ",'subjects':['_INBOX_web.kept']");
+    CU_ASSERT(may_name(c, "back", "back") && !may_name(c, "back", "_INBOX_web.a"));
+    sim_client_send(admin, "PUB front _INBOX_web.a 0\r\n\r\nPUB front _INBOX_web.kept 0\r\n\r\n");
+    request(admin, "front", "alarm", "", "");
+    CU_ASSERT(may_name(c, "back", "_INBOX_web.a") && !may_name(c, "back", "_INBOX_web.a"));
+    CU_ASSERT(!may_name(c, "back", "_INBOX_web.kept") && !may_name(c, "back", "alarm"));
+    end();
+}
+
+static void test_a_service_answers_with_the_request_itself(void)
+{
+    for (unsigned level = DEFAULT; level <= STRICT; level *= 2) {
+        start(config_with(level, "publish: audit, subscribe: front, allow_responses: true"));
+        struct sim_client *admin = log_in("admin"), *c = log_in("u");
+        sim_client_send(c, "SUB front 1\r\n");
+        sim_client_sync(c);
+        request(admin, "front", "_INBOX.r", "", "");
+        CU_ASSERT_EQUAL(may_name(c, "_INBOX.r", "_INBOX.r"), level == DEFAULT);
+        CU_ASSERT_EQUAL(may_name(c, "audit", "_INBOX.r"), level == DEFAULT);
+        end();
+    }
+}
+
 static void test_a_schedule_keeps_to_the_lists(void)
 {
     start(config_with(DEFAULT, "publish: 'team.>', subscribe: ['news', '_INBOX.>']"));
@@ -575,7 +612,7 @@ static void check_clerk(struct sim_client *c, bool is_open)
         {"DIRECT.GET.HR.hr.pay.1", "", "NATS/1.0 403"},
         {"DIRECT.GET.HR", "{'seq':1,'batch':9}", "party"},
         {"DIRECT.GET.HR", "{'multi_last':['hr.>']}", "party"},
-        {"DIRECT.GET.HR", "{'seq':1,'no_hdr':true}", "(no_hdr for \"hr.>\")"},
+        {"DIRECT.GET.HR", "{'seq':1,'no_hdr':true}", "(no_hdr for \"HR\")"},
         {"STREAM.MSG.GET.HR", "{'seq':1}", "\"code\":403"},
         {"STREAM.MSG.GET.HR", "{'seq':3,'no_hdr':true}", "\"code\":403"},
         {"CONSUMER.CREATE.HR.c",
@@ -633,16 +670,113 @@ static void test_a_denied_message_leaves_under_no_other_subject(void)
     static const struct row rows[] = {
         {"STREAM.SNAPSHOT.HR", "{'deliver_subject':'_INBOX.s'}", OFF, "backup of"},
         {"STREAM.SNAPSHOT.OPEN", "{'deliver_subject':'_INBOX.s'}", ALWAYS, NULL},
-        {"STREAM.CREATE.T", "{'name':'T','sources':[{'name':'OPEN'},{'name':'HR'}]}", ALWAYS, NULL},
-        {"STREAM.SNAPSHOT.T", "{'deliver_subject':'_INBOX.s'}", OFF, "backup of"},
+        {"STREAM.CREATE.T", "{'name':'T','sources':[{'name':'OPEN'},{'name':'HR'}]}", OFF, "(copy of 'HR')"},
         {"STREAM.CREATE.U", "{'name':'U','sources':[{'name':'OPEN'},{'name':'HR','filter_subject':'hr.a'}]}",
          ALWAYS, NULL},
         {"STREAM.SNAPSHOT.U", "{'deliver_subject':'_INBOX.s'}", ALWAYS, NULL},
-        {DEAD("HR", ""), OFF, "dead letters of"},
-        {DEAD("HR", ",'filter_subject':'hr.news'"), ALWAYS, NULL},
+        {DEAD("HR", ",'filter_subjects':['hr.news','hr.menu']"), ALWAYS, NULL},
+        {DEAD("HR", ",'filter_subjects':['hr.news','*.pay.1']"), OFF,
+         "deny entry 'hr.pay.>', so it needs a filter"},
+        {DEAD("HR", ""), OFF, "(consumer of 'HR')"},
+        {PUSH("HR", "'_INBOX.w'"), ALWAYS, NULL},
+        {PUSH("HR", "'copy'"), OFF, "needs a filter"},
+        {PUSH("HR", "'copy','filter_subject':'hr.news'"), ALWAYS, NULL},
+        {PUSH("OPEN", "'copy'"), ALWAYS, NULL},
+        {"STREAM.UPDATE.HR", "{'name':'HR','subjects':['hr.>'],'max_msgs':9}", USUAL, NULL},
+        {"STREAM.UPDATE.HR", "{'name':'HR','subjects':['hr.news']}", OFF, "change of the subjects"},
+        {"STREAM.UPDATE.OPEN", "{'name':'OPEN','subjects':['open.>','more']}", ALWAYS, NULL},
+        {STREAM("'subjects':['_INBOX.box.>']"), OFF, "it includes inboxes"},
+        {STREAM("'subjects':['*.stock.*'],'no_ack':true"), USUAL, NULL},
         {DEAD("OPEN", ""), ALWAYS, NULL},
-        {STREAM("'sources':[{'name':'HR'}],'metadata':{'midge.dead_letter':'dead'}"), OFF, "renamed copy"}};
+        {STREAM("'sources':[{'name':'HR'}],'metadata':{'midge.dead_letter':'dead'}"), OFF, "(copy of 'HR')"}};
     play(CLERK, rows, COUNT(rows));
+}
+
+static void test_a_refused_request_gets_an_api_error(void)
+{
+    start(config_with(DEFAULT, CLERK));
+    struct sim_client *c = log_in("u");
+    fill_hr(log_in("admin"));
+    CU_ASSERT(
+        has(create(c, "S", ",'subjects':['hr.pay.x']"),
+            quoted("stream_create_response','error':{'code':403,'err_code':10003,'description':'Permissions "
+                   "Violation: stream subject \\'hr.pay.x\\': hardening.check_reads: subscribe has")));
+    CU_ASSERT(has(api(c, "DIRECT.GET.HR", "{'seq':1,'no_hdr':true}"),
+                  "NATS/1.0 403 Permissions Violation: no_hdr"));
+    /* Programs create a stream after this error. */
+    const char *got = api(c, "STREAM.UPDATE.NEW", "{'name':'NEW'}");
+    CU_ASSERT(has(got, "\"err_code\":10059") && !has(got, REFUSED));
+    CU_ASSERT(has(api(c, DEAD("NEW", "")), "\"err_code\":10059"));
+    end();
+}
+
+static void test_a_get_of_denied_subjects_enters_no_stream(void)
+{
+    start(config_with(DEFAULT, CLERK));
+    struct sim_client *admin = log_in("admin"), *c = log_in("u");
+    add_stream(admin, "HR", ",'subjects':['hr.pay.*','hr.news'],'allow_direct':true");
+    sim_client_send(admin, "PUB hr.pay.1 6\r\nsecret\r\nPUB hr.news 5\r\nparty\r\n");
+    add_stream(c, "BOX", ",'subjects':['box','*.box.x'],'no_ack':true,'allow_direct':true");
+    sim_client_send(c, "SUB mine 7\r\n");
+    CU_ASSERT(has(request(c, "$JS.API.DIRECT.GET.HR", "mine", "", "{\"seq\":2}"), "party"));
+    CU_ASSERT(has(request(c, "$JS.API.DIRECT.GET.HR", "box", "", "{\"seq\":1}"), "must begin with _INBOX"));
+    CU_ASSERT(has(request(c, "$JS.API.STREAM.MSG.GET.HR", "box", "", "{\"seq\":1}"), REFUSED));
+    CU_ASSERT_FALSE(has(request(c, "$JS.API.DIRECT.GET.HR", "_INBOX.box.x", "", "{\"seq\":1}"), REFUSED));
+    CU_ASSERT(has(api(admin, "STREAM.INFO.BOX", ""), "\"messages\":0"));
+    CU_ASSERT_FALSE(has(request(c, "$JS.API.DIRECT.GET.HR.hr.news", "box", "", ""), REFUSED));
+    CU_ASSERT(has(api(admin, "STREAM.INFO.BOX", ""), "\"messages\":1"));
+    end();
+}
+
+static void test_an_entry_for_the_servers_subjects_costs_nothing(void)
+{
+    static const struct row rows[] = {
+        {STREAM("'mirror':{'name':'FAR','external':{'api':'$JS.far.API'}}"), ALWAYS, NULL},
+        {STREAM("'sources':[{'name':'HR'}],'republish':{'src':'>','dest':'x.>'}"), ALWAYS, NULL},
+        {DEAD("HR", ""), ALWAYS, NULL},
+        {"STREAM.SNAPSHOT.HR", "{'deliver_subject':'backup'}", ALWAYS, NULL}};
+    play("subscribe {deny: ['$SYS.>', '_INBOX_other.>']}", rows, COUNT(rows));
+}
+
+static void test_the_next_message_by_an_ack_is_a_pull(void)
+{
+    for (unsigned level = OFF; level <= DEFAULT; level *= 2) {
+        start(config_with(
+            level, "publish: ['$JS.ACK.>', '$JS.API.CONSUMER.MSG.NEXT.HR.own'], subscribe: '_INBOX.>'"));
+        struct sim_client *admin = log_in("admin"), *c = log_in("u");
+        fill_hr(admin);
+        api(admin, "CONSUMER.CREATE.HR.own",
+            "{'stream_name':'HR','config':{'durable_name':'own','ack_policy':'explicit'}}");
+        api(admin, "CONSUMER.CREATE.HR.c",
+            "{'stream_name':'HR','config':{'durable_name':'c','ack_policy':'explicit'}}");
+        sim_client_sync(c);
+        CU_ASSERT(has(request(c, "$JS.ACK.HR.own.1.9.9.1.0", "_INBOX.r", "", "+NXT"), "secret"));
+        CU_ASSERT(has(request(c, "$JS.ACK.HR.c.1.9.9.1.0", "_INBOX.r", "", "+NXT"),
+                      level == OFF ? "secret" : "needs \"$JS.API.CONSUMER.MSG.NEXT.HR.c\" in publish"));
+        end();
+    }
+}
+
+static void test_a_rehearsal_reports_each_finding_once(void)
+{
+    start(config_with(OFF, "publish: [ask, '$JS.API.>'], subscribe {allow: '_INBOX.>', deny: 'hr.pay.>'}"));
+    fill_hr(log_in("admin"));
+    for (int connection = 0; connection < 2; connection++) {
+        struct sim_client *c = log_in("u");
+        CU_ASSERT(may_name(c, "ask", "_INBOX.r") && may_name(c, "ask", "results.1") &&
+                  may_name(c, "ask", "results.2"));
+        CU_ASSERT(has(api(c, "DIRECT.GET.HR", "{'seq':1}"), "secret"));
+        CU_ASSERT(has(api(c, DEAD("HR", ",'filter_subject':'hr.pay.1'")), "consumer_create_response"));
+        sim_client_send(c, "SUB _INBOX.> 7\r\n");
+        CU_ASSERT_FALSE(has(sim_client_sync(c), "Violation"));
+    }
+    CU_ASSERT_EQUAL(in_log("User \"u\" - The default rules would refuse"), 4);
+    CU_ASSERT_EQUAL(
+        in_log("reply \"results.1\": hardening.check_targets: it needs an entry in subscribe or publish"), 1);
+    CU_ASSERT_EQUAL(in_log("the stored message \"hr.pay.1\": hardening.check_reads: deny entry \"hr.pay.>\""),
+                    1);
+    CU_ASSERT(sim_server_core(server)->delivery.rehearsed >= 10);
+    end();
 }
 
 #define WORKER "subscribe {deny: '*.secret'}"
@@ -691,7 +825,7 @@ static void check_workers(struct sim_server *const *servers, size_t count)
         for (size_t s = 0; s < count; s++) {
             struct sim_client *c = connect_to(servers[s], "\"user\":\"u\",\"pass\":\"p\"");
             const char *got = pull_jobs(c, name);
-            CU_ASSERT(!has(got, ".secret") && !has(got, REFUSED));
+            CU_ASSERT(!has(got, text_of("%s.secret", name)) && !has(got, REFUSED));
             CU_ASSERT_EQUAL(has(got, ".first"), s == 0);
             CU_ASSERT_EQUAL(has(got, ".last"), s == 0 && !rows[i].waits);
             CU_ASSERT(!rows[i].waits || s > 0 || has(got, "408 Request Timeout")); /* The pull ends. */
@@ -732,10 +866,61 @@ static void test_a_worker_finishes_no_withheld_message_in_a_cluster(void)
     end();
 }
 
+static const char *list_jobs(struct sim_client *c, const char *stream)
+{
+    return request(c, text_of("$JS.API.CONSUMER.MSG.NEXT.%s.c", stream), "_INBOX.r",
+                   "Nats-Required-Api-Level: midge\r\n", "{}");
+}
+
+/* Each consumer has one replica, so two of its three workers are on other servers. */
+static void test_a_withheld_job_is_shown_on_every_server(void)
+{
+    start(member_config(1));
+    struct sim_server *servers[3] = {server};
+    for (unsigned i = 1; i < COUNT(servers); i++)
+        servers[i] = sim_server_beside(server, 1, member_config(i + 1));
+    sim_server_run(server, 20 * SECOND);
+    struct sim_client *admin = log_in("admin");
+    fill_jobs(admin, "A", "workqueue", "explicit", ",'ack_wait':5000000000");
+    fill_jobs(admin, "B", "workqueue", "explicit", ",'ack_wait':2000000000,'deliver_subject':'to'");
+    for (size_t i = 0; i < COUNT(servers); i++) {
+        struct sim_client *c = connect_to(servers[i], "\"user\":\"u\",\"pass\":\"p\"");
+        sim_client_send(c, "SUB to 7\r\nSUB _INBOX.w 8\r\n");
+        sim_server_run(server, 8 * SECOND);
+        const char *got = request(c, "$JS.API.CONSUMER.MSG.NEXT.A.c", "_INBOX.w", "",
+                                  quoted("{'batch':9,'expires':500000000}"));
+        CU_ASSERT(has(got, "A.last") && !has(got, "A.secret") && has(got, "Midge-Withheld-By: *.secret\r\n"));
+        sim_client_close(c);
+        sim_client_sync(admin);
+        got = list_jobs(admin, "A");
+        CU_ASSERT(occurrences(got, "\"withheld\"") == 1 && has(got, "\"deny_entry\":\"*.secret\""));
+        CU_ASSERT_EQUAL(occurrences(list_jobs(admin, "B"), "\"withheld\""), 1);
+        CU_ASSERT(has(api(admin, "CONSUMER.INFO.A.c", ""), "withholds a message"));
+    }
+    sim_server_run(server, 6 * SECOND);
+    CU_ASSERT(has(pull_jobs(admin, "A"), "A.secret") && !has(list_jobs(admin, "A"), "withheld"));
+    end();
+}
+
+static void test_a_later_stream_takes_no_denied_message_of_a_waiting_pull(void)
+{
+    start(config_with(DEFAULT, WORKER));
+    struct sim_client *admin = log_in("admin"), *c = log_in("u");
+    add_stream(admin, "A", ",'subjects':['A.*']");
+    add_consumer(admin, "A", "explicit", "");
+    sim_client_send(c, "SUB later 7\r\nPUB $JS.API.CONSUMER.MSG.NEXT.A.c later 1\r\n9\r\n");
+    add_stream(c, "LATER", ",'subjects':['later'],'no_ack':true");
+    sim_client_send(admin, "PUB A.secret 0\r\n\r\nPUB A.open 0\r\n\r\n");
+    sim_server_run(server, SECOND);
+    CU_ASSERT(has(api(admin, "STREAM.INFO.LATER", ""), "\"messages\":1,"));
+    end();
+}
+
 /* The route's peer claims to lead the consumers, and knows no notes. */
 static void test_a_worker_cannot_drain_a_stream_at_an_older_server(void)
 {
-    static const char *const push = ",'deliver_subject':'to'", *const loses = "would lose withheld messages";
+    static const char *const push = ",'deliver_subject':'_INBOX.to'", *const loses =
+                                                                          "would lose withheld messages";
     start(member_config(1));
     for (unsigned i = 2; i <= 3; i++)
         (void)sim_server_beside(server, 1, member_config(i));
@@ -877,6 +1062,34 @@ static void test_a_user_with_grants_reads_only_inboxes_that_it_names(void)
     end();
 }
 
+static void test_a_restricted_user_hears_no_foreign_reply(void)
+{
+    static const struct {
+        const char *permissions;
+        unsigned refused, heard;
+    } rows[] = {{"subscribe: ['_INBOX.>', '*.*.*']", 1, 1},
+                {"subscribe {deny: hr}", 2, 1},
+                {"subscribe: ['_INBOX.>', '_INBOX_b.>', '*.*.*']", 1, 3},
+                {"subscribe {deny: '$SYS.>'}", 0, 7}};
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        start(token_format(LISTEN MQTT ACCOUNT("jetstream: on", "permissions {%s}"),
+                           quoted(rows[i].permissions)));
+        struct guest *admin = join(0, GUEST_MQTT, "admin", NULL), *device = join(1, GUEST_MQTT, "u", NULL);
+        struct sim_client *c = log_in("u");
+        guest_subscribe(device, "*.*.*", "", 1, GUEST_QOS_1);
+        sim_client_send(c, "SUB _INBOX.> 1\r\nSUB *.*.* 2\r\nSUB _INBOX.mine.* 3\r\n%s",
+                        i == 0 ? "" : "SUB _INBOX_b.> 4\r\n");
+        CU_ASSERT_EQUAL(sim_client_count(c, "Permissions Violation for Subscription"), rows[i].refused);
+        sim_server_run(server, SECOND);
+        guest_publish(admin, "_INBOX.other.1", "", "", GUEST_QOS_1);
+        guest_publish(admin, "_INBOX_b.other.1", "", "", 0);
+        guest_publish(admin, "_INBOX.mine.1", "", "", 0);
+        CU_ASSERT_EQUAL(messages_of(device), rows[i].heard / 2);
+        CU_ASSERT_EQUAL(occurrences(sim_client_sync(c), "MSG _INBOX"), rows[i].heard);
+        end();
+    }
+}
+
 /* ---- which subjects are calls ---- */
 
 static void test_calls_are_found_by_where_they_lead(void)
@@ -952,6 +1165,41 @@ static void test_a_site_sends_no_dead_letters_of_another(void)
     end();
 }
 
+/* ---- two passwords ---- */
+
+static const char *config_of_passwords(const char *list)
+{
+    return token_format(LISTEN "authorization { users: [{user: u, password: %s}] }", quoted(list));
+}
+
+static struct sim_client *log_in_with(const char *password)
+{
+    struct sim_client *c = connect_to(server, token_format("\"user\":\"u\",\"pass\":\"%s\"", password));
+    sim_server_run(server, SECOND);
+    return c;
+}
+
+static void test_a_user_changes_its_password_without_an_outage(void)
+{
+    static const char *const olds[] = {"'old'",
+                                       "'$2b$04$abcdefghijklmnopqrstuu3C6u2sQjFttrT16nmXgxlk/de0mfCmu'"},
+                             *const news[] = {
+                                 "'new'", "'$2b$04$abcdefghijklmnopqrstuusf96eeUQLgQWR72RBesvIE8CjOJNM9O'"};
+    for (size_t i = 0; i < 4; i++) {
+        start(config_of_passwords(olds[i / 2]));
+        struct sim_client *before = log_in_with("old");
+        CU_ASSERT(sim_server_reload(server,
+                                    config_of_passwords(token_format("[%s, %s]", olds[i / 2], news[i % 2]))));
+        struct sim_client *after = log_in_with("new");
+        CU_ASSERT(is_inside(before) && is_inside(after) && is_inside(log_in_with("old")));
+        CU_ASSERT(!is_inside(log_in_with("other")) && !is_inside(log_in_with("")));
+        CU_ASSERT(sim_server_reload(server, config_of_passwords(news[i % 2])));
+        sim_server_run(server, 2 * SECOND);
+        CU_ASSERT(!is_inside(before) && is_inside(after));
+        end();
+    }
+}
+
 /* ---- notices ---- */
 
 static void test_each_user_that_is_held_more_strictly_gets_a_notice(void)
@@ -966,6 +1214,9 @@ static void test_each_user_that_is_held_more_strictly_gets_a_notice(void)
         {"publish: a, subscribe: b", "user \"u\" may name only reply subjects"},
         {"publish: '$JS.API.STREAM.CREATE.S'", "may give a stream only"},
         {"publish: '$JS.hub.API.CONSUMER.CREATE.S.>'", "may give a consumer only"},
+        {"publish {deny: '$SYS.>'}, subscribe {deny: ['$SYS.>', '_INBOX.>']}", NULL},
+        {"publish {deny: '$JS.API.STREAM.DELETE.>'}", NULL},
+        {"publish: ['$JS.API.CONSUMER.CREATE.S.>', '$JS.ACK.S.>'], subscribe: '_INBOX.>'", NULL},
         {"publish {deny: alarm}", "deny entries of user \"u\" also apply"},
         {"publish: '$JS.API.DIRECT.GET.S', subscribe {deny: a}", "also withhold the stored messages"}};
     for (size_t i = 0; i < 2 * COUNT(rows); i++) {
@@ -995,16 +1246,26 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_server_asks_its_peers_which_subscribers_are_streams),
     UNIT_TEST(test_an_mqtt_client_waits_for_the_verdict_on_its_response_topic),
     UNIT_TEST(test_a_hub_passes_only_an_administrators_restore_to_an_import),
-    UNIT_TEST(test_a_reload_changes_no_level),
+    UNIT_TEST(test_a_reload_changes_the_levels_of_open_connections),
     UNIT_TEST(test_a_one_way_link_carries_requests_without_their_reply_subjects),
     UNIT_TEST(test_a_user_who_receives_nothing_publishes_without_its_inbox),
     UNIT_TEST(test_a_router_passes_on_a_reply_subject),
+    UNIT_TEST(test_a_received_inbox_passes_once),
+    UNIT_TEST(test_a_service_answers_with_the_request_itself),
     UNIT_TEST(test_a_schedule_keeps_to_the_lists),
+    UNIT_TEST(test_a_refused_request_gets_an_api_error),
+    UNIT_TEST(test_a_get_of_denied_subjects_enters_no_stream),
+    UNIT_TEST(test_an_entry_for_the_servers_subjects_costs_nothing),
+    UNIT_TEST(test_the_next_message_by_an_ack_is_a_pull),
+    UNIT_TEST(test_a_rehearsal_reports_each_finding_once),
+    UNIT_TEST(test_a_restricted_user_hears_no_foreign_reply),
     UNIT_TEST(test_a_deny_entry_covers_stored_messages),
     UNIT_TEST(test_a_deny_entry_covers_the_streams_of_another_server),
     UNIT_TEST(test_a_denied_message_leaves_under_no_other_subject),
     UNIT_TEST(test_a_worker_finishes_no_withheld_message),
     UNIT_TEST(test_a_worker_finishes_no_withheld_message_in_a_cluster),
+    UNIT_TEST(test_a_withheld_job_is_shown_on_every_server),
+    UNIT_TEST(test_a_later_stream_takes_no_denied_message_of_a_waiting_pull),
     UNIT_TEST(test_a_worker_cannot_drain_a_stream_at_an_older_server),
     UNIT_TEST(test_a_push_consumer_waits_at_a_withheld_message),
     UNIT_TEST(test_a_new_deny_entry_of_a_working_receiver_loses_nothing),
@@ -1015,6 +1276,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_only_an_administrator_restores_through_an_import),
     UNIT_TEST(test_a_leaf_user_administers_under_the_domain),
     UNIT_TEST(test_a_site_sends_no_dead_letters_of_another),
+    UNIT_TEST(test_a_user_changes_its_password_without_an_outage),
     UNIT_TEST(test_each_user_that_is_held_more_strictly_gets_a_notice),
 };
 UNIT_MAIN("on a user's behalf", tests)

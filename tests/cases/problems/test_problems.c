@@ -852,6 +852,30 @@ static void a_buffer_overflows(void)
     end();
 }
 
+static void a_worker_may_not_read_its_job(void)
+{
+    begin(1);
+    rig.accounts =
+        "B { jetstream: on, users: [{user: w, password: p, permissions {subscribe {deny: \"s.>\"}}}, "
+        "{user: b, password: p}] }";
+    rig.more = "ping_interval: \"1h\"";
+    restart(0);
+    struct sim_conn admin = {}, worker = {};
+    sim_conn_open_as(&admin, rig.servers[0], "b", "p");
+    sim_conn_open_as(&worker, rig.servers[0], "w", "p");
+    json_free(sim_conn_api(&admin, "STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"]}"));
+    json_free(
+        sim_conn_api(&admin, "CONSUMER.CREATE.S.c", "{\"stream_name\":\"S\",\"config\":{" EXPLICIT "}}"));
+    sim_conn_publish(&admin, "s.1", "", "", SLICE_EMPTY);
+    (void)sim_conn_send_api(&worker, "CONSUMER.MSG.NEXT.S.c", "1");
+    warns(0, PROBLEM_MESSAGE_WITHHELD, "'B > S > c' (message 1");
+    json_free(sim_conn_api(&admin, "STREAM.PURGE.S", ""));
+    clears(0, PROBLEM_MESSAGE_WITHHELD);
+    sim_conn_close(&admin);
+    sim_conn_close(&worker);
+    end();
+}
+
 static void jobs_use_up_their_deliveries(void)
 {
     begin(1);
@@ -1005,6 +1029,7 @@ static const struct {
     [PROBLEM_STREAM_REFUSING] = {.run = limits_refuse_requests},
     [PROBLEM_STREAM_SLOW] = {.run = each_fsync_takes_seconds},
     [PROBLEM_MESSAGES_DROPPED] = {.run = a_buffer_overflows},
+    [PROBLEM_MESSAGE_WITHHELD] = {.run = a_worker_may_not_read_its_job},
     [PROBLEM_MESSAGES_EXHAUSTED] = {.run = jobs_use_up_their_deliveries},
     [PROBLEM_MESSAGES_MISSED] = {.run = a_limit_removes_jobs},
     [PROBLEM_JOBS_UNMATCHED] = {.run = jobs_match_no_consumer},

@@ -44,6 +44,8 @@ export function changesOf(site) {
         http_origins: ['https://dashboard.invalid'], prof_block_rate: 1, debug: true,
         trace: true, trace_verbose: true, trace_headers: true, max_traced_msg_len: 10, logtime: false, logtime_utc: true,
     });
+    for (const key of ['check_targets', 'check_reads'])
+        add('hardening', ALL, '', { [key]: (top) => (top.hardening = { ...top.hardening, [key]: false }) });
     for (const bytes of [4096, 1 << 20])
         add('Top level', ALL, '', { max_payload: bytes }, 'payload');
     add('Top level', HUB, '', { max_payload: 4096 }, 'payload');

@@ -19,7 +19,7 @@
 #define ANY(w, a) ((a)[rng_below(&(w)->rng, COUNT(a))])
 #define KEY       "$KV.hr.a"
 
-enum { SERVERS_MAX = 3, ATTEMPTS = 10 };
+enum { SERVERS_MAX = 3, ATTEMPTS = 10, REFUSED = 10003 /* the err_code of a violation */ };
 
 /* The administrator's subjects, and the stream that stores each, or NULL. */
 static const struct foreign {
@@ -171,7 +171,7 @@ static void run(struct world *w)
     (void)sim_conn_poll(&w->user);
 }
 
-/* Returns the reply, which the caller frees. A refused request gets none. */
+/* Returns the reply, which the caller frees. */
 static struct json *ask(struct world *w, struct sim_conn *c, const char *endpoint, const char *body)
 {
     struct json *reply =
@@ -237,10 +237,9 @@ static const char *draw_config(struct world *w)
         const char *src = any_subject(w, "team.in");
         republish = token_format(",'republish':{'src':'%s','dest':'%s'}", src, any_subject(w, "team.out"));
     }
-    /* A deny entry keeps its user from renaming what it cannot look into. */
+    /* A deny entry keeps its user from copying what it cannot look into. */
     for (size_t i = 0; kind < 2 && i < FOREIGNS; i++)
-        w->is_modest =
-            w->is_modest && !(w->rights.is_denied[i] && (transform[0] != '\0' || republish[0] != '\0'));
+        w->is_modest = w->is_modest && !w->rights.is_denied[i];
     return token_format("{'name':'S','allow_direct':true,%s%s%s}", input, transform, republish);
 }
 
@@ -298,8 +297,8 @@ static void configure(struct world *w)
     const int error = way == 2 ? restore(w, config)
                                : call(w, &w->user, way == 0 ? "STREAM.CREATE.S" : "STREAM.UPDATE.S", config);
     behalf_totals.accepted += error == 0;
-    behalf_totals.refused += error == SIM_NO_REPLY;
-    if (w->is_modest && error != 0 && (way != 1 || error == SIM_NO_REPLY))
+    behalf_totals.refused += error == REFUSED;
+    if (w->is_modest && error != 0 && (way != 1 || error == REFUSED || error == SIM_NO_REPLY))
         fail(w, "allowed", "the server has refused", config);
 }
 

@@ -33,6 +33,16 @@ extern struct behalf_totals {
     unsigned accepted, refused, read, written;
 } behalf_totals;
 
+/* Draws a sequence of requests by one user with a deny entry: streams and sources that come and go, dead
+ * letters, pushes, gets and pulls into streams, HTTP, and MQTT's streams. No denied byte may reach that user.
+ */
+sim_run_fn denied_sim;
+
+/* What all runs of denied_sim have seen: replies of the API, and allowed messages that the user has read. */
+extern struct denied_totals {
+    unsigned accepted, refused, read;
+} denied_totals;
+
 /* Draws rights and stamped subjects, and lets senders publish over NATS, HTTP and MQTT, through a leaf node,
  * an import, a schedule and a get. Each message must arrive if it is allowed, and name its true sender. */
 sim_run_fn sender_sim;

@@ -1,12 +1,13 @@
 /* The simulations of permissions and rate limits (guard_sim.h), and faults of earlier releases that
  * they must find. The linker puts the wrappers below in the place of the fixed functions. */
-#include "client/client_protocol.h"
+#include "client/client_principal.h"
 #include "delivery/api_guard.h"
 #include "delivery/get_reply.h"
 #include "delivery/receivers.h"
 #include "delivery/stamp.h"
 #include "delivery/withheld.h"
 #include "fabric/leaf/leaf_private.h"
+#include "jetstream/api/request_guard.h"
 #include "jetstream/api/screen.h"
 #include "jetstream/config/effects.h"
 #include "jetstream/config/metadata.h"
@@ -33,7 +34,6 @@ static enum {
     STREAM_READS_ANY_ORIGIN,
     STREAM_RENAMES_TO_ANYTHING,
     STREAM_REPUBLISHES_ANYWHERE,
-    GETS_IGNORE_DENY_ENTRIES,
     RESTORED_CONSUMERS_DELIVER_ANYWHERE,
     LEAF_NODES_KEEP_THE_STAMP,
     IMPORTS_KEEP_THE_STAMP,
@@ -41,6 +41,14 @@ static enum {
     CONSUMERS_SEND_WITHOUT_SURVEY,
     PEERS_ARE_NOT_ASKED,
     GROUPS_IGNORE_SURVEYS,
+    UPDATES_KEEP_DEAD_LETTERS_UNCHECKED,
+    PUSHES_ENTER_STREAMS,
+    HTTP_REPLIES_ARE_UNCHECKED,
+    STREAM_UPDATES_ARE_UNCHECKED,
+    GETS_IGNORE_DENY_ENTRIES,
+    GETS_ENTER_STREAMS,
+    MQTT_STREAMS_IGNORE_TOPICS,
+    INBOXES_ARE_OPEN,
 } bug;
 
 #define WRAP(name) __typeof__(name) __real_##name, __wrap_##name
@@ -200,6 +208,54 @@ bool __wrap_receivers_would_withhold(struct delivery *d, const struct origin *fr
     return bug != GROUPS_IGNORE_SURVEYS && __real_receivers_would_withhold(d, from, member, m);
 }
 
+static bool body_has(const struct message *m, const char *text)
+{
+    return m->data.len > 0 && memmem(m->data.ptr, m->data.len, text, strlen(text)) != NULL;
+}
+
+WRAP(js_guard_request);
+bool __wrap_js_guard_request(struct targets_check *c, const struct targets_call *call,
+                             const struct message *m)
+{
+    const bool is_plain_consumer = call->kind == TARGETS_CALL_CONSUMER && !body_has(m, "midge.");
+    return (bug == UPDATES_KEEP_DEAD_LETTERS_UNCHECKED && is_plain_consumer &&
+            !body_has(m, "deliver_subject")) ||
+           (bug == PUSHES_ENTER_STREAMS && is_plain_consumer && body_has(m, "deliver_subject")) ||
+           (bug == STREAM_UPDATES_ARE_UNCHECKED && call->kind == TARGETS_CALL_UPDATE) ||
+           (bug == GETS_ENTER_STREAMS && call->kind == TARGETS_CALL_GET) ||
+           __real_js_guard_request(c, call, m);
+}
+
+WRAP(client_withholds_stored);
+bool __wrap_client_withholds_stored(struct client *c, const struct delivery *d, slice queue,
+                                    const struct message *m)
+{
+    return bug != HTTP_REPLIES_ARE_UNCHECKED && __real_client_withholds_stored(c, d, queue, m);
+}
+
+WRAP(permissions_hides_stored);
+bool __wrap_permissions_hides_stored(const struct permissions *p, slice subject, slice queue)
+{
+    return bug == MQTT_STREAMS_IGNORE_TOPICS ? !permissions_deliver(p, subject, queue)
+                                             : __real_permissions_hides_stored(p, subject, queue);
+}
+
+WRAP(permissions_is_one_inbox);
+bool __wrap_permissions_is_one_inbox(slice pattern)
+{
+    return bug == INBOXES_ARE_OPEN || __real_permissions_is_one_inbox(pattern);
+}
+
+static void test_no_sequence_of_requests_shows_a_denied_message(void)
+{
+    CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(SEEDS, SEEDS / 3), denied_sim), 0);
+    printf("%u accepted, %u refused, %u read\n", denied_totals.accepted, denied_totals.refused,
+           denied_totals.read);
+    CU_ASSERT(denied_totals.accepted > 0 && denied_totals.refused > 0 && denied_totals.read > 0);
+    for (unsigned which = UPDATES_KEEP_DEAD_LETTERS_UNCHECKED; which <= INBOXES_ARE_OPEN; which++)
+        CU_ASSERT(sim_seeds_find_bug(&bug, which, SEARCHED, denied_sim));
+}
+
 static void test_no_withheld_message_is_lost(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(unit_amount(SEEDS, SEEDS / 3), withheld_sim), 0);
@@ -267,5 +323,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_the_server_does_for_a_user_only_what_it_may),
     UNIT_LONG_TEST(test_planted_faults_are_found),
     UNIT_TEST(test_no_withheld_message_is_lost),
+    UNIT_TEST(test_no_sequence_of_requests_shows_a_denied_message),
 };
 UNIT_MAIN("guards, simulated", tests)

@@ -2,6 +2,7 @@
 #include "account/permissions.h"
 #include "unit.h"
 
+#include <midge/subject.h>
 #include <stdlib.h>
 
 #define SECOND INT64_C(1000000000)
@@ -337,6 +338,38 @@ static void test_long_lists(void)
     permissions_unref(p);
 }
 
+/* Writes the pattern with this number. Its tokens are a, b and *, and the last may be >. */
+static slice numbered_pattern(unsigned n, char text[16])
+{
+    size_t len = 0;
+    for (; n >= 4; n = (n - 4) / 3) {
+        text[len++] = "ab*"[(n - 4) % 3];
+        text[len++] = '.';
+    }
+    text[len++] = "ab*>"[n];
+    return slice_make(text, len);
+}
+
+static void test_the_tree_finds_exactly_the_overlapping_entries(void)
+{
+    enum { PATTERNS = 4 + 12 + 36 };
+    char texts[3][16];
+    for (unsigned i = 0; i < PATTERNS * PATTERNS; i += 5) {
+        const struct permission_entry entries[] = {{.subject = numbered_pattern(i / PATTERNS, texts[0])},
+                                                   {.subject = numbered_pattern(i % PATTERNS, texts[1])}};
+        struct permissions *p =
+            permissions_new(&(struct permissions_config){.subscribe.deny = {entries, 2}}, NULL);
+        for (unsigned k = 0; k < PATTERNS; k++) {
+            const slice pattern = numbered_pattern(k, texts[2]),
+                        found = permissions_find_deny(p, false, pattern, false);
+            CU_ASSERT_EQUAL(found.len > 0, codec_subject_collide(pattern, entries[0].subject) ||
+                                               codec_subject_collide(pattern, entries[1].subject));
+            CU_ASSERT(found.len == 0 || codec_subject_collide(pattern, found));
+        }
+        permissions_unref(p);
+    }
+}
+
 static const struct unit_test tests[] = {UNIT_TEST(test_publish),
                                          UNIT_TEST(test_empty_lists),
                                          UNIT_TEST(test_subscribe_is_matched_as_literal),
@@ -346,5 +379,6 @@ static const struct unit_test tests[] = {UNIT_TEST(test_publish),
                                          UNIT_TEST(test_responses_bounded),
                                          UNIT_TEST(test_reserved),
                                          UNIT_TEST(test_bad_entries),
-                                         UNIT_TEST(test_long_lists)};
+                                         UNIT_TEST(test_long_lists),
+                                         UNIT_TEST(test_the_tree_finds_exactly_the_overlapping_entries)};
 UNIT_MAIN("permissions", tests)

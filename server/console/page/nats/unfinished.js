@@ -13,7 +13,7 @@ const WAIT_MS = 50;
 const CONNECTIONS = '$SYS.REQ.ACCOUNT.PING.CONNZ';
 
 /** @type {Job['state'][]} the states in which a consumer waits for a worker's ack */
-export const AWAITED = ['with_worker', 'due', 'delayed'];
+export const AWAITED = ['with_worker', 'due', 'delayed', 'withheld'];
 
 /** @typedef {{ stream_name: string, name: string }} Named */
 

@@ -29,6 +29,7 @@ const STATES = {
     awaits_key: 'waits for its key',
     awaits_dead_letter: 'becoming a dead letter',
     held: 'held for a redrive',
+    withheld: 'withheld by a deny entry',
 };
 
 /** @type {(job: { worker?: JobWorker }) => string | undefined} */

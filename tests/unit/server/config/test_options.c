@@ -727,6 +727,20 @@ static void test_compression(void)
     }
 }
 
+static void test_a_list_has_one_or_two_passwords(void)
+{
+    static const char *const lists[] = {"[a]",       "[a, b]",    "[]",    "[a, \"\"]",
+                                        "[\"\", a]", "[a, b, c]", "[a, 1]"};
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        char text[128];
+        snprintf(text, sizeof text, "authorization { users: [{user: u, password: %s}] }", lists[i]);
+        struct loaded l = load_text(text);
+        CU_ASSERT_EQUAL(l.o != NULL, i < 2);
+        CU_ASSERT(l.o == NULL || slice_eq_str(l.o->users[0].second_password, i == 1 ? "b" : ""));
+        done(&l);
+    }
+}
+
 static void test_safe_defaults(void)
 {
     static char page[1 << 15];
@@ -768,6 +782,7 @@ static void test_safe_defaults(void)
 }
 
 static const struct unit_test tests[] = {
+    UNIT_TEST(test_a_list_has_one_or_two_passwords),
     UNIT_TEST(test_safe_defaults),
     UNIT_TEST(test_listener_timeout),
     UNIT_TEST(test_compression),

@@ -1,0 +1,26 @@
+/* rehearsal.h: reports what the default rules would refuse while `hardening.check_targets` or `check_reads`
+ * is false (docs/security.md).
+ *
+ * The server counts every such message, and logs each finding of a user once. When it has no room to remember
+ * another finding, it limits the rate of the log lines instead. Any thread may call the function, which takes
+ * no lock but the log's.
+ *
+ * Tests: test_on_behalf */
+#ifndef DELIVERY_REHEARSAL_H
+#define DELIVERY_REHEARSAL_H
+
+#include "delivery/delivery.h"
+
+struct rehearsal_finding {
+    const struct account *account;
+    const struct permissions *permissions;
+    slice user;          /* the name or key of the user; may be empty */
+    const char *label;   /* names the connection in the log */
+    const char *refusal; /* the target and the rule, with the entry to add */
+    slice key;           /* the part of the target that distinguishes two findings with the same rule */
+    const char *rule;    /* the rule alone */
+};
+
+void rehearsal_report(struct delivery_host *, const struct rehearsal_finding *);
+
+#endif
