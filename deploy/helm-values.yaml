@@ -9,8 +9,12 @@ config:
       pvc:
         size: 10Gi
   merge:
-    # Turns on the safer behaviours of that release: see docs/security.md. The Go server lacks this key.
-    safe_defaults: "0.6.0"
+    # Turns on guards that are off by default: see docs/security.md. The Go server lacks this key.
+    hardening:
+      require_callout_permissions: true
+      match_websocket_tls: true
+      discard_unchecked_wills: true
+      limit_consumers: true
     # `midge cluster` needs this user. Clients without credentials use the default account.
     accounts:
       $SYS:
