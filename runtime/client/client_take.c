@@ -75,12 +75,14 @@ static bool is_withdrawn_delivery(const struct client *to, const struct message 
 /* Reports a message that passes only because hardening.check_reads is false. */
 static void rehearse(const struct client *c, const char *what, slice subject, slice key, const char *rule)
 {
+    /* The outbox lock guards the CONNECT, but not the JWT of the login. The label names a JWT's user. */
+    const struct codec_connect *said = client_said(c);
+    const slice user = said == NULL ? SLICE_EMPTY : said->nkey.len > 0 ? said->nkey : said->user;
     char quoted[CLIENT_QUOTE_MAX], refusal[CLIENT_QUOTE_MAX + 2 * PERMISSIONS_RULE_TEXT];
     snprintf(refusal, sizeof refusal, "%s %s: hardening.check_reads: %s", what, client_quote(subject, quoted),
              rule);
-    rehearsal_report(c->host->delivery,
-                     &(struct rehearsal_finding){c->principal.account, c->principal.perms,
-                                                 client_user_name(c), c->label, refusal, key, rule});
+    rehearsal_report(c->host->delivery, &(struct rehearsal_finding){c->principal.account, c->principal.perms,
+                                                                    user, c->label, refusal, key, rule});
 }
 
 bool client_is_kept_from_inbox(const struct client *c, slice pattern, slice subject)
@@ -175,6 +177,12 @@ static inline bool needs_check(const struct client *to, const struct sub *sub, c
            (m->shown.len > 0 && (client_hides_stored(to) || is_marked_delivery(to, m)));
 }
 
+/* An HTTP client reads its replies from a queue on its own loop, outside any delivery. */
+static struct account *account_of_message(const struct client *c, const struct delivery *d)
+{
+    return c->kind == CLIENT_HTTP ? c->principal.account : d->account;
+}
+
 enum get_reply client_judge_get(struct client *c, const struct delivery *d, slice queue,
                                 const struct message *m)
 {
@@ -184,7 +192,7 @@ enum get_reply client_judge_get(struct client *c, const struct delivery *d, slic
     const enum get_reply kind = get_reply_judge(p, m, queue, &subject);
     if (client_hides_stored(c)) {
         if (kind != GET_REPLY_ALLOWED)
-            client_withhold(c, d, c->principal.account, codec_out_slice(&subject), queue);
+            client_withhold(c, d, account_of_message(c, d), codec_out_slice(&subject), queue);
         return kind;
     }
     const slice stored = m->shown.len > 0 ? m->shown : codec_out_slice(&subject);
@@ -200,7 +208,7 @@ bool client_withholds_stored(struct client *c, const struct delivery *d, slice q
         return false;
     if (!client_hides_stored(c) || !hides_shown(c, m->shown, queue))
         return client_judge_get(c, d, queue, m) != GET_REPLY_ALLOWED;
-    client_withhold(c, d, c->principal.account, m->shown, queue);
+    client_withhold(c, d, account_of_message(c, d), m->shown, queue);
     return true;
 }
 
