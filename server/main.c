@@ -8,6 +8,7 @@
 #include "net/entropy.h"
 #include "net/env_uv.h"
 #include "server/config/flags.h"
+#include "server/config/options_diff.h"
 #include "server/heap/allocator.h"
 #include "server/wiring/disk_advice.h"
 #include "server/process/address_limits.h"
@@ -87,12 +88,12 @@ static void warn_in_json(struct log *log, const struct options_report *report)
 
 /* Options from the file and the flags, or NULL; what is wrong is told on stderr. With `strict` warnings are
  * wrong, too. */
-static struct options *load(struct program *p, bool strict)
+static struct options *load(struct program *p, const struct flags *flags, bool strict)
 {
     struct options_report report;
 
     options_report_init(&report);
-    struct options *o = options_load(&p->flags, &cfg_source_system, &report);
+    struct options *o = options_load(flags, &cfg_source_system, &report);
     slice text = options_report_text(&report);
     if (o != NULL && strict && text.len > 0) {
         options_free(o);
@@ -381,12 +382,19 @@ static int serve(struct program *p, struct options *o)
     return p->exit_code;
 }
 
+static const char *check_times(const struct program *p, const struct options *o,
+                               const struct options *running)
+{
+    return opt_operator_check_times(o, running, env_wall_ns(p->env) / NS_PER_SECOND);
+}
+
 static int start(struct program *p)
 {
-    struct options *o = load(p, false);
+    struct options *o = load(p, &p->flags, false);
     if (o == NULL)
         return 1;
     const char *wrong = entropy_is_available() ? options_check(o) : ENTROPY_MISSING;
+    wrong = wrong != NULL ? wrong : check_times(p, o, NULL);
     if (wrong != NULL) {
         complain(slice_str(wrong));
         options_free(o);
@@ -416,13 +424,43 @@ static void print_safe_defaults(const struct options *o, bool advises)
                 newer);
 }
 
+enum { EXIT_NEEDS_RESTART = 3 };
+
+/* Returns the exit code of --test_reload for a server that runs with these options. */
+static int check_reload(struct program *p, const struct options *running)
+{
+    struct flags flags = p->flags;
+    flags.values[FLAG_CONFIG].text = flags.values[FLAG_TEST_RELOAD].text;
+    struct options *o = load(p, &flags, true);
+    struct options_diff diff = {};
+    char err[SETTINGS_ERROR_MAX];
+    if (o == NULL)
+        return 1;
+    const bool js = running->jetstream.enabled;
+    const struct options_bound bound = {running->port, running->websocket.l.port, running->mqtt.l.port, js,
+                                        js && running->cluster.port != 0};
+    const char *wrong = settings_check(o, err);
+    wrong = wrong != NULL ? wrong : check_times(p, o, running);
+    if (wrong == NULL)
+        options_compare(running, o, bound, p->arena, &diff);
+    if (wrong != NULL || diff.error != NULL)
+        complain(slice_str(wrong != NULL ? wrong : diff.error));
+    else
+        fprintf(stderr, "nats-server: configuration file %.*s can be reloaded\n", LOG_SLICE(o->config_file));
+    options_free(o);
+    return wrong != NULL ? 1 : diff.error != NULL ? EXIT_NEEDS_RESTART : 0;
+}
+
 static int check(struct program *p)
 {
-    struct options *o = load(p, true);
+    const bool reloads = p->flags.values[FLAG_TEST_RELOAD].text.len > 0;
+    struct options *o = load(p, &p->flags, true);
     char err[SETTINGS_ERROR_MAX];
     if (o == NULL)
         return 1;
     const char *wrong = settings_check(o, err);
+    if (wrong == NULL && !reloads) /* A reload may renew an expired operator. */
+        wrong = check_times(p, o, NULL);
     if (wrong != NULL) {
         complain(slice_str(wrong));
         options_free(o);
@@ -440,8 +478,9 @@ static int check(struct program *p)
         fprintf(stderr, "nats-server: advice: %s\n", slow_disk);
     fprintf(stderr, "nats-server: configuration file %.*s is valid (%.*s)\n", LOG_SLICE(o->config_file),
             LOG_SLICE(o->digest));
+    const int code = reloads ? check_reload(p, o) : 0;
     options_free(o);
-    return 0;
+    return code;
 }
 
 static int run(struct program *p)

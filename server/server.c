@@ -4,6 +4,7 @@
 #include "base/container_of.h"
 #include "base/duration.h"
 #include "client/urls.h"
+#include "client/server_keys.h"
 #include "delivery/import_stream.h"
 #include "delivery/internal_sub.h"
 #include "fabric/view.h"
@@ -191,7 +192,7 @@ static void run_lame_duck(struct net_task *task, struct net_loop *l)
     (void)l;
     net_listener_close(s->listener);
     websocket_server_drain(s->websocket);
-    mqtt_server_pause(s->mqtt);
+    mqtt_server_close(s->mqtt);
     /* Scripts wait for this line, so it must already be true. */
     log_inf(server_log(s), "Entering lame duck mode, stop accepting new clients");
     system_publish_lame_duck(s->system);
@@ -668,6 +669,7 @@ void server_free(struct server *s)
     system_free(s->system);
     monitor_free(s->monitor);
     closed_ring_free(s->host.closed);
+    server_keys_free(&s->host);
     delivery_host_free(&s->delivery);
     imports_end(&s->imports, &s->control);
     if (s->first_settings != s->settings)

@@ -276,6 +276,8 @@ bool server_reload(struct server *s, struct options *options, char *err)
                                         .member = s->jetstream != NULL &&
                                                   js_view_options(s->jetstream)->clustering.on};
     options_compare(s->options, options, bound, arena, diff);
+    if (diff->error == NULL)
+        diff->error = opt_operator_check_times(options, s->options, env_wall_ns(s->host.env) / NS_PER_SECOND);
     if (diff->error != NULL) {
         server_fail(err, diff->error);
         arena_free(arena);

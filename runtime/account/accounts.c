@@ -52,6 +52,7 @@ struct accounts {
     bool plaintext;
     struct accounts_single single;
     struct proxies *proxies;
+    unsigned refused;
     struct name_index account_index, user_index, nkey_index;
     uint8_t *bytes; /* all texts */
     size_t bytes_used;
@@ -327,23 +328,18 @@ static struct permissions *permissions_for(struct builder *b, const struct permi
     return p;
 }
 
-/* Nobody who is in one account with the auth callout service may ask it. */
+/* Like permissions_for, for a user in the account of the auth callout service. `cfg` may be NULL. */
 static struct permissions *permissions_with_service(struct builder *b, const struct permissions_config *cfg,
-                                                    slice name)
+                                                    slice name, enum callout_role role)
 {
     struct permissions_config all = {.seed = 0};
     if (cfg != NULL)
         all = *cfg;
-    size_t count = all.publish.deny.count;
-    struct permission_entry *deny = calloc(count + 1, sizeof *deny);
+    void *deny = callout_restrict(&all, role);
     if (deny == NULL) {
         no_memory(b);
         return NULL;
     }
-    if (count > 0)
-        memcpy(deny, all.publish.deny.items, count * sizeof *deny);
-    deny[count].subject = SLICE_LIT(CALLOUT_SUBJECT);
-    all.publish.deny = (struct permission_list){deny, count + 1};
     unsigned place = b->recent_next;
     struct permissions *p = permissions_for(b, &all, name);
     b->recent[place].cfg = NULL; /* `all` goes now */
@@ -351,7 +347,7 @@ static struct permissions *permissions_with_service(struct builder *b, const str
     return p;
 }
 
-static bool has_service(const struct accounts *t, const struct account *a)
+bool accounts_has_callout_service(const struct accounts *t, const struct account *a)
 {
     return t->callout != NULL &&
            (t->callout->account.len == 0 ? a == t->accounts[0] : slice_eq(a->name, t->callout->account));
@@ -370,10 +366,11 @@ static bool add_callout_defaults(struct builder *b)
         const struct permissions_config *cfg = i == 0 ? b->cfg->default_permissions : NULL;
         if (i > 0 && i <= b->cfg->account_count)
             cfg = b->cfg->accounts[i - 1].default_permissions;
-        if (cfg == NULL && !has_service(t, a))
+        if (cfg == NULL && !accounts_has_callout_service(t, a))
             continue;
-        t->callout_defaults[i] =
-            has_service(t, a) ? permissions_with_service(b, cfg, a->name) : permissions_for(b, cfg, a->name);
+        t->callout_defaults[i] = accounts_has_callout_service(t, a)
+                                     ? permissions_with_service(b, cfg, a->name, CALLOUT_GUEST)
+                                     : permissions_for(b, cfg, a->name);
         if (t->callout_defaults[i] == NULL)
             return false;
     }
@@ -410,15 +407,16 @@ static bool add_user(struct builder *b, const struct user_config *uc)
     u->account = accounts_find(t, account);
     if (u->name.len == 0)
         return fail(b, "User entry requires a user", SLICE_EMPTY, "");
-    if (u->is_nkey && !codec_nkey_is(u->name, CODEC_NKEY_USER))
+    if (u->is_nkey && !nkey_is_key(u->name, CODEC_NKEY_USER))
         return fail(b, "Not a valid public nkey for a user", SLICE_EMPTY, "");
     if (u->account == NULL)
         return fail(b, "account ", account, " of a user is not defined");
     if (!name_index_put(u->is_nkey ? &t->nkey_index : &t->user_index, u->name, t->user_count))
         return fail(b, u->is_nkey ? "Duplicate nkey " : "Duplicate user ", u->name, " detected");
-    if (uc->permissions != NULL || has_service(t, u->account)) {
-        u->permissions = has_service(t, u->account) ? permissions_with_service(b, uc->permissions, u->name)
-                                                    : permissions_for(b, uc->permissions, u->name);
+    if (uc->permissions != NULL || accounts_has_callout_service(t, u->account)) {
+        u->permissions = accounts_has_callout_service(t, u->account)
+                             ? permissions_with_service(b, uc->permissions, u->name, CALLOUT_SERVICE)
+                             : permissions_for(b, uc->permissions, u->name);
         if (u->permissions == NULL)
             return false;
     }
@@ -502,7 +500,8 @@ struct accounts *accounts_new(const struct accounts_config *cfg, struct accounts
     t->callout = cfg->callout == NULL ? NULL : callout_copy(cfg->callout);
     t->oidc = cfg->oidc;
     t->bytes = cfg->callout != NULL && t->callout == NULL ? NULL : malloc(bytes_needed(cfg));
-    t->proxies = proxies_new(cfg->proxies, cfg->proxy_count);
+    t->refused = cfg->refused;
+    t->proxies = proxies_new(cfg->proxies, cfg->proxy_count, cfg->refused);
     if (t->bytes == NULL || t->proxies == NULL)
         no_memory(&b);
     if (t->bytes == NULL || t->proxies == NULL || !add_accounts(&b) || !add_sharing(&b) || !add_users(&b) ||
@@ -747,6 +746,11 @@ bool accounts_moved(const struct accounts *t, slice user, slice nkey, const stru
 bool accounts_distrusts(const struct accounts *t, const char *proxy)
 {
     return proxy != NULL && proxy[0] != '\0' && !proxies_has(accounts_proxies(t), proxy);
+}
+
+bool accounts_allow_algorithms(const struct accounts *t, unsigned algorithms)
+{
+    return (t->refused & algorithms) == 0;
 }
 
 bool accounts_has_users(const struct accounts *t)

@@ -90,6 +90,7 @@ struct accounts_config {
     bool proxy_required;         /* of the single forms */
     const slice *proxies;        /* public nkeys of trusted proxies */
     size_t proxy_count;
+    unsigned refused;     /* the set of algorithms (identity/jwt.h) that logins may not use */
     slice no_auth_user;   /* name or nkey of one of the users */
     slice system_account; /* empty: $SYS, made when not configured */
     bool no_system_account;
@@ -231,6 +232,10 @@ bool accounts_moved(const struct accounts *t, slice user, slice nkey, const stru
 /* The connection came through this proxy (NULL or empty: none), which is not trusted any more. Its
  * authentication says so, wherever its user is now. */
 bool accounts_distrusts(const struct accounts *t, const char *proxy);
+/* Returns whether logins may use every algorithm of the set. */
+bool accounts_allow_algorithms(const struct accounts *t, unsigned algorithms);
+/* Returns whether the configured auth callout service runs in this account. */
+bool accounts_has_callout_service(const struct accounts *t, const struct account *a);
 
 bool accounts_has_users(const struct accounts *t);
 bool accounts_has_nkeys(const struct accounts *t);

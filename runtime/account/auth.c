@@ -1,10 +1,12 @@
 /* The checks of a CONNECT, in the order of docs/spec/accounts-auth.md, 6.1. */
 #include "account/auth.h"
 
+#include "account/callout.h"
 #include "account/certmap.h"
 #include "account/oidc/rules.h"
 #include "base/hash.h"
 #include "base/must.h"
+#include "codec/bytes.h"
 #include "identity/nkey.h"
 #include <crypt.h>
 #include <midge/base64.h>
@@ -19,7 +21,6 @@
 enum {
     BCRYPT_TEXT = 60, /* "$2b$10$", 22 characters of salt, 31 of hash */
     BCRYPT_COST_AT = 4,
-    SIG_TEXT_MAX = 128, /* longer ones are no signatures */
     QUOTED_MAX = 400,
 };
 
@@ -173,39 +174,55 @@ bool auth_hash_matches(const char *hash, slice password)
 
 /* ---- nkeys ---- */
 
-/* NULL, or why it can be no signature. `strict`: only URL-safe base64. */
-static const char *read_signature(slice text, bool strict, uint8_t sig[NKEY_SIG])
+/* Copies the signature, the nonce and a public key, which may be empty, for the work. Returns NULL, or why
+ * the text can be no signature of the nonce. `strict`: only URL-safe base64. */
+static const char *take_proof(struct auth *a, const struct auth_request *req, slice text, bool strict,
+                              slice key)
 {
-    uint8_t raw[SIG_TEXT_MAX];
+    uint8_t raw[NKEY_SIG_TEXT_MAX];
     size_t len = 0, at;
     if (text.len == 0)
         return "Signature missing";
-    if (text.len > SIG_TEXT_MAX || (!codec_base64_decode(text, CODEC_BASE64_URL_RAW, raw, &len, &at) &&
-                                    (strict || !codec_base64_decode(text, CODEC_BASE64_STD, raw, &len, &at))))
+    if (text.len > NKEY_SIG_TEXT_MAX ||
+        (!codec_base64_decode(text, CODEC_BASE64_URL_RAW, raw, &len, &at) &&
+         (strict || !codec_base64_decode(text, CODEC_BASE64_STD, raw, &len, &at))))
         return "Signature not valid base64";
-    if (len != NKEY_SIG)
+    if (len < NKEY_SIG || req->nonce.len == 0 || req->nonce.len > AUTH_NONCE_MAX)
         return "Signature not verified";
-    memcpy(sig, raw, NKEY_SIG);
+    uint8_t *to = a->proof = must_malloc(len + key.len);
+    a->sig = bytes_keep(&to, slice_make(raw, len));
+    a->key = bytes_keep(&to, key);
+    memcpy(a->nonce, req->nonce.ptr, req->nonce.len);
+    a->nonce_len = req->nonce.len;
+    a->is_leaf = (req->connection_type & (ACCOUNT_CONN_LEAFNODE | ACCOUNT_CONN_LEAFNODE_WS)) != 0;
     return NULL;
 }
 
-static void take_nonce(struct auth *a, slice nonce)
+static void drop_proof(struct auth *a)
 {
-    memcpy(a->nonce, nonce.ptr, nonce.len);
-    a->nonce_len = nonce.len;
+    free(a->proof);
+    a->proof = NULL;
+    a->key = a->sig = SLICE_EMPTY;
 }
 
-static enum auth_verdict check_signature(struct auth *a, const struct auth_request *req, const struct user *u,
+/* [job] */
+static bool has_signed_nonce(const struct auth *a, slice key)
+{
+    return nkey_verify_as(key, a->is_leaf ? NKEY_FOR_LEAF : NKEY_FOR_CLIENT,
+                          slice_make(a->nonce, a->nonce_len), a->sig);
+}
+
+static enum auth_verdict check_signature(struct auth *a, const struct accounts *t,
+                                         const struct auth_request *req, const struct user *u,
                                          struct epoch_reader *r)
 {
-    enum codec_nkey_kind kind;
+    struct nkey_public key;
     if (a->verdict != AUTH_OK)
         return a->verdict;
-    const char *why = read_signature(req->sig, false, a->sig);
-    if (why == NULL && !codec_nkey_decode_public(u->name, &kind, a->key))
-        why = "User nkey not valid";
-    if (why == NULL && (req->nonce.len == 0 || req->nonce.len > AUTH_NONCE_MAX))
-        why = "Signature not verified";
+    const char *why = !nkey_read_public(u->name, &key) ? "User nkey not valid"
+                      : !accounts_allow_algorithms(t, 1u << key.alg)
+                          ? "User nkey algorithm not allowed"
+                          : take_proof(a, req, req->sig, false, u->name);
     if (why != NULL) {
         snprintf(a->debug, sizeof(a->debug), "%s", why);
         drop(a, r);
@@ -213,7 +230,6 @@ static enum auth_verdict check_signature(struct auth *a, const struct auth_reque
     }
     a->has_secret = true;
     a->kind = WORK_SIGNATURE;
-    take_nonce(a, req->nonce);
     a->verdict = AUTH_WORK;
     return a->verdict;
 }
@@ -232,10 +248,8 @@ static enum auth_verdict check_proxy(struct auth *a, const struct accounts *t, c
     }
     if (req->proxy_sig.len == 0 || proxies_count(proxies) == 0)
         return AUTH_OK;
-    if (read_signature(req->proxy_sig, true, a->sig) != NULL || req->nonce.len == 0 ||
-        req->nonce.len > AUTH_NONCE_MAX)
+    if (take_proof(a, req, req->proxy_sig, true, SLICE_EMPTY) != NULL)
         return refuse_proxy(a, AUTH_PROXY_NOT_TRUSTED);
-    take_nonce(a, req->nonce);
     a->proxies = proxies_ref(proxies);
     a->kind = WORK_PROXY;
     a->verdict = AUTH_WORK;
@@ -332,7 +346,7 @@ static enum auth_verdict judge_token(struct auth *a, const struct accounts *t)
     a->no_memory |= errno == ENOMEM;
     a->generation = accounts_generation(t);
     if (v == LOGIN_UNKNOWN) {
-        slice wanted = slice_first(login_account(a->token), CODEC_NKEY_PUBLIC);
+        slice wanted = slice_first(login_account(a->token), NKEY_ID_MAX);
         memcpy(a->wanted, wanted.ptr, wanted.len);
         a->wanted[wanted.len] = '\0';
         a->verdict = AUTH_FETCH;
@@ -374,11 +388,7 @@ static enum auth_verdict by_token(struct auth *a, const struct accounts *t, cons
     memcpy(a->jwt_text, slice_ptr(req->jwt), req->jwt.len);
     a->token_text_len = req->jwt.len;
     a->token = sentinel == NULL ? NULL : jwt_ref(sentinel); /* unless it brings a better one */
-    a->unproven = read_signature(req->sig, false, a->sig);
-    if (a->unproven == NULL && (req->nonce.len == 0 || req->nonce.len > AUTH_NONCE_MAX))
-        a->unproven = "Signature not verified";
-    if (a->unproven == NULL)
-        take_nonce(a, req->nonce);
+    a->unproven = take_proof(a, req, req->sig, false, SLICE_EMPTY);
     a->kind = WORK_TOKEN;
     a->verdict = AUTH_WORK;
     return a->verdict;
@@ -388,8 +398,6 @@ static enum auth_verdict by_token(struct auth *a, const struct accounts *t, cons
 static void read_user_token(struct auth *a)
 {
     char err[JWT_ERROR_MAX];
-    enum codec_nkey_kind kind;
-    uint8_t key[CODEC_NKEY_KEY];
     struct jwt *t = jwt_read_kind(slice_make(a->jwt_text, a->token_text_len), JWT_USER, err);
     if (t == NULL) {
         snprintf(a->debug, sizeof a->debug, "User JWT not valid: %.400s", err);
@@ -400,9 +408,9 @@ static void read_user_token(struct auth *a)
     a->sentinel = t == NULL && a->token != NULL;
     if (a->token == NULL || a->unproven != NULL)
         return;
-    if (!codec_nkey_decode_public(a->token->subject, &kind, key) || kind != CODEC_NKEY_USER)
+    if (!nkey_is_id(a->token->subject, CODEC_NKEY_USER))
         a->unproven = "User nkey not valid";
-    else if (!nkey_verify(key, slice_make(a->nonce, a->nonce_len), a->sig))
+    else if (!has_signed_nonce(a, a->token->key))
         a->unproven = "Signature not verified";
 }
 
@@ -481,17 +489,21 @@ static enum auth_verdict by_bearer(struct auth *a, const struct accounts *t, con
 
 /* Returns false on allocation failure, and with the token's reason set if a claim does not fit. */
 static bool compile_permissions(struct auth *a, const struct oidc_rule *rule,
-                                const struct oidc_issuer *issuer, struct permissions **out)
+                                const struct oidc_issuer *issuer, enum callout_role role,
+                                struct permissions **out)
 {
-    struct permissions_config config;
-    slice invalid;
+    struct permissions_config config = {};
+    slice invalid = SLICE_EMPTY;
+    const bool has_rules = rule->user.permissions != NULL || rule->adds_up;
     *out = NULL;
-    if (rule->user.permissions == NULL && !rule->adds_up)
+    if (!has_rules && role == CALLOUT_ELSEWHERE)
         return true;
-    if (!oidc_permissions_for(rule, issuer, a->bearer, &config))
+    if (has_rules && !oidc_permissions_for(rule, issuer, a->bearer, &config))
         return false;
     config.seed = a->request->seed;
-    *out = permissions_new(&config, &invalid);
+    void *deny = callout_restrict(&config, role);
+    *out = deny == NULL ? NULL : permissions_new(&config, &invalid);
+    free(deny);
     a->no_memory |= *out == NULL && invalid.len == 0;
     return *out != NULL || oidc_token_refuse(a->bearer, "its permissions cannot be compiled");
 }
@@ -517,7 +529,9 @@ static enum auth_verdict judge_bearer(struct auth *a, const struct accounts *t,
         return refuse_bearer(a, AUTH_TOKEN_UNFIT, "its rule does not allow this connection type");
     if (lacks_proxy(a, rule->user.proxy_required))
         return refuse_bearer(a, AUTH_TOKEN_UNFIT, "its rule requires a proxy");
-    if (!compile_permissions(a, rule, issuer, &permissions))
+    const enum callout_role role =
+        accounts_has_callout_service(t, account) ? CALLOUT_GUEST : CALLOUT_ELSEWHERE;
+    if (!compile_permissions(a, rule, issuer, role, &permissions))
         return refuse_bearer(a, AUTH_TOKEN_UNFIT, token->reason);
     if (token->only_expired) { /* It is judged last, because only a token that lacks nothing else is retried.
                                 */
@@ -574,8 +588,8 @@ static bool sent_nothing(const struct auth_request *req)
     return req->user.len == 0 && req->password.len == 0 && req->token.len == 0;
 }
 
-static enum auth_verdict by_nkey(struct auth *a, const struct auth_request *req, const struct user *u,
-                                 const struct user *no_auth, struct epoch_reader *r)
+static enum auth_verdict by_nkey(struct auth *a, const struct accounts *t, const struct auth_request *req,
+                                 const struct user *u, const struct user *no_auth, struct epoch_reader *r)
 {
     if (!allowed(u, req))
         return refuse(a);
@@ -583,7 +597,7 @@ static enum auth_verdict by_nkey(struct auth *a, const struct auth_request *req,
         return refuse_proxy(a, AUTH_PROXY_REQUIRED);
     accept_user(a, u);
     if (u != no_auth)
-        return check_signature(a, req, u, r);
+        return check_signature(a, t, req, u, r);
     a->no_auth = req->nkey.len == 0;
     a->unnamed = a->no_auth ? u : NULL;
     return a->verdict;
@@ -684,9 +698,9 @@ enum auth_verdict auth_begin(struct auth *a, const struct accounts *t, const str
 
     if (accounts_has_nkeys(t)) {
         if (req->nkey.len > 0)
-            return by_nkey(a, req, accounts_user(t, req->nkey, true), no_auth, r);
+            return by_nkey(a, t, req, accounts_user(t, req->nkey, true), no_auth, r);
         if (no_auth != NULL && no_auth->is_nkey && sent_nothing(req))
-            return by_nkey(a, req, no_auth, no_auth, r);
+            return by_nkey(a, t, req, no_auth, no_auth, r);
     }
     if (accounts_has_users(t)) {
         if (req->tls_map)
@@ -706,7 +720,7 @@ enum auth_verdict auth_begin_as(struct auth *a, const struct accounts *t, const 
     a->generation = accounts_generation(t);
     if (check_proxy(a, t, req) != AUTH_OK)
         return a->verdict;
-    return u != NULL && u->is_nkey ? by_nkey(a, req, u, NULL, r) : by_user(a, req, u, NULL, r);
+    return u != NULL && u->is_nkey ? by_nkey(a, t, req, u, NULL, r) : by_user(a, req, u, NULL, r);
 }
 
 enum auth_verdict auth_begin_open(struct auth *a, const struct accounts *t, const struct auth_request *req,
@@ -732,7 +746,7 @@ void auth_work(struct auth *a)
     if (a->kind == WORK_BCRYPT)
         verify_password(a);
     else if (a->kind == WORK_SIGNATURE)
-        a->work_ok = nkey_verify(a->key, slice_make(a->nonce, a->nonce_len), a->sig);
+        a->work_ok = has_signed_nonce(a, a->key);
     else if (a->kind == WORK_TOKEN)
         read_user_token(a);
     else if (a->kind == WORK_OIDC)
@@ -806,11 +820,12 @@ void auth_pass_work(struct auth *a, bool is_second)
 
 bool auth_work_is_short(const struct auth *a)
 {
-    return a->kind == WORK_SIGNATURE;
+    return a->kind == WORK_SIGNATURE && nkey_alg_of(a->key) == NKEY_CLASSICAL;
 }
 
 enum auth_verdict auth_finish(struct auth *a, const struct accounts *t, struct epoch_reader *r)
 {
+    drop_proof(a);
     if (a->verdict == AUTH_FETCH || (a->verdict == AUTH_WORK && a->kind == WORK_TOKEN))
         return finish_token(a, t);
     if (a->verdict != AUTH_WORK)
@@ -838,6 +853,7 @@ void auth_cancel(struct auth *a, struct epoch_reader *r)
 {
     if (a->verdict == AUTH_OK || a->verdict == AUTH_WORK)
         drop(a, r);
+    drop_proof(a);
     login_drop(&a->login);
     jwt_unref(a->token);
     free(a->jwt_text);

@@ -115,7 +115,7 @@ struct auth {
     bool is_second;     /* That password is its user's second one. */
     bool sentinel;      /* it came in by the default sentinel's token */
     struct login login; /* operator mode: the caller's, for login_drop */
-    char wanted[CODEC_NKEY_PUBLIC + 1]; /* with AUTH_FETCH */
+    char wanted[NKEY_ID_MAX + 1]; /* with AUTH_FETCH */
     /* With AUTH_OIDC, when `debug` has the reason for a refusal: */
     struct auth_oidc {
         const struct oidc_issuer
@@ -146,8 +146,9 @@ struct auth {
     char hash[2][AUTH_HASH_MAX]; /* of the first and the second password; either may be empty */
     char password[AUTH_PASSWORD_MAX + 1];
     size_t password_len;
-    uint8_t key[32];
-    uint8_t sig[64];
+    uint8_t *proof; /* one allocation for the next two, until the work has ended */
+    slice key, sig;
+    bool is_leaf;
     uint8_t nonce[AUTH_NONCE_MAX];
     size_t nonce_len;
 };

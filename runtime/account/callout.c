@@ -1,6 +1,7 @@
 #include "account/callout.h"
 
 #include "account/claimed.h"
+#include "base/must.h"
 #include "identity/check.h"
 #include "identity/restrictions.h"
 #include "identity/xkey.h"
@@ -96,6 +97,37 @@ bool callout_is_service(const struct accounts *t, const struct account *bound, s
            slice_eq(bound->name, c->account.len > 0 ? c->account : SLICE_LIT(ACCOUNT_GLOBAL));
 }
 
+void *callout_restrict(struct permissions_config *config, enum callout_role role)
+{
+    const struct permission_entry reserved[] = {{SLICE_LIT(CALLOUT_SUBJECT), SLICE_EMPTY},
+                                                {SLICE_LIT(CALLOUT_INBOX ">"), SLICE_EMPTY}};
+    struct permission_list *lists[] = {&config->publish.deny, &config->subscribe.deny};
+    const size_t added[] = {role == CALLOUT_GUEST ? 2 : role == CALLOUT_SERVICE,
+                            role == CALLOUT_GUEST ? 2 : 0};
+    struct permission_entry *all = calloc(lists[0]->count + lists[1]->count + 4, sizeof *all), *at = all;
+    for (size_t i = 0; all != NULL && i < 2; i++) {
+        for (size_t k = 0; k < lists[i]->count + added[i]; k++)
+            at[k] = k < lists[i]->count ? lists[i]->items[k] : reserved[k - lists[i]->count];
+        *lists[i] = (struct permission_list){at, lists[i]->count + added[i]};
+        at += lists[i]->count;
+    }
+    return all;
+}
+
+enum nkey_alg callout_algorithm(const struct accounts *t, const struct callout_config *c)
+{
+    bool has_classical_user = false;
+    for (size_t i = 0; i < c->user_count; i++)
+        has_classical_user |=
+            nkey_alg_of(c->users[i]) == NKEY_CLASSICAL || c->users[i].len <= CODEC_NKEY_PUBLIC;
+    const bool is_classical = has_classical_user && nkey_alg_of(c->xkey) == NKEY_CLASSICAL &&
+                              (accounts_trust(t) != NULL || nkey_alg_of(c->issuer) == NKEY_CLASSICAL);
+    enum nkey_alg alg = is_classical ? NKEY_CLASSICAL : NKEY_ML_DSA_44;
+    while (alg < NKEY_ML_DSA_87 && !accounts_allow_algorithms(t, 1u << alg))
+        alg++;
+    return alg;
+}
+
 /* ---- reading the response ---- */
 
 __attribute__((format(printf, 2, 3))) static void fail(struct callout_answer *a, const char *fmt, ...)
@@ -147,7 +179,6 @@ void callout_read(struct callout_answer *a, const struct callout_asked *asked,
             plain == NULL ? "out of memory" : xkey_open(own, asked->config->xkey, body, plain, &len);
         if (why != NULL)
             fail(a, "error decrypting auth callout response on account \"%.*s\": %s", SHOWN(account), why);
-        a->sealed = why == NULL;
         body = slice_make(plain, len);
     }
     if (a->reason[0] == '\0')
@@ -164,31 +195,26 @@ void callout_answer_free(struct callout_answer *a)
 
 /* ---- validating the response ---- */
 
-static bool is_signer(const struct jwt *account, slice key)
+static bool is_from_issuer(const struct jwt *j, const struct callout_config *c, const struct accounts *t)
 {
-    for (size_t i = 0; account != NULL && i < account->account.signer_count; i++) {
-        if (slice_eq(account->account.signers[i].key, key))
-            return true;
-    }
-    return account != NULL && slice_eq(account->subject, key);
+    return accounts_allow_algorithms(t, j->algorithms) && jwt_is_signed_by(j, c->issuer);
 }
 
-/* An encrypted response proves that the sender has the service's curve key. Any other response must be signed
- * by a known key. */
 static bool check_signer(struct callout_answer *a, const struct callout_asked *asked,
                          const struct accounts *t)
 {
     const struct callout_config *c = asked->config;
+    const struct jwt *account = asked->operator_mode ? accounts_claims(t, c->account) : NULL;
+    const struct claim_signer *signer;
     slice issuer_account = a->response->response.issuer_account;
-    if (a->sealed)
-        return true;
     if (asked->operator_mode && issuer_account.len > 0 && !slice_eq(issuer_account, c->account)) {
         fail(a, "auth callout response issuer account \"%.*s\" is not the callout account",
              SHOWN(issuer_account));
         return false;
     }
-    bool known = asked->operator_mode ? is_signer(accounts_claims(t, c->account), a->response->issuer)
-                                      : slice_eq(a->response->issuer, c->issuer);
+    bool known = asked->operator_mode ? account != NULL && trust_account_signed(accounts_trust(t), account,
+                                                                                a->response, &signer)
+                                      : is_from_issuer(a->response, c, t);
     if (!known)
         fail(a, "auth callout signing key is unknown");
     return known;
@@ -241,7 +267,7 @@ static enum login_verdict judge_configured(struct callout_answer *a, const struc
              SHOWN(c->account));
         return LOGIN_REFUSED;
     }
-    if (!slice_eq(u->issuer, c->issuer)) {
+    if (!is_from_issuer(u, c, t)) {
         fail(a, "wrong issuer for auth callout response on account \"%.*s\", expected \"%.*s\" got \"%.*s\"",
              SHOWN(c->account), SHOWN(c->issuer), SHOWN(u->issuer));
         return LOGIN_REFUSED;
@@ -253,8 +279,9 @@ static enum login_verdict judge_configured(struct callout_answer *a, const struc
         return LOGIN_REFUSED;
     }
     if (claimed_has_rules(&u->user.limits.permissions)) {
-        *perms = claimed_permissions(&u->user.limits.permissions, slice_eq((*account)->name, c->account),
-                                     asked->seed, &none);
+        *perms = claimed_permissions(
+            &u->user.limits.permissions,
+            slice_eq((*account)->name, c->account) ? CALLOUT_GUEST : CALLOUT_ELSEWHERE, asked->seed, &none);
         if (*perms == NULL) {
             fail(a, "user JWT generated invalid permissions");
             return LOGIN_REFUSED;
@@ -268,6 +295,7 @@ static enum login_verdict judge_configured(struct callout_answer *a, const struc
     if (left > 0 && (out->expires == 0 || asked->now + left < out->expires))
         out->expires = asked->now + left;
     out->user = jwt_ref(a->user);
+    out->claimed = asked->proxied ? NULL : must_strdup(asked->claimed);
     return LOGIN_OK;
 }
 
@@ -276,7 +304,7 @@ static enum login_verdict judge_configured(struct callout_answer *a, const struc
 static enum login_verdict judge_in_operator_mode(struct callout_answer *a, const struct callout_asked *asked,
                                                  const struct accounts *t, struct login *out,
                                                  struct account **account, struct permissions **perms,
-                                                 char wanted[CODEC_NKEY_PUBLIC + 1])
+                                                 char wanted[NKEY_ID_MAX + 1])
 {
     const struct callout_config *c = asked->config;
     char note[LOGIN_NOTE_MAX] = "";
@@ -298,7 +326,7 @@ static enum login_verdict judge_in_operator_mode(struct callout_answer *a, const
                                   .presented = asked->presented};
     enum login_verdict v = login_judge(&ask, t, out, account, perms, note);
     if (v == LOGIN_UNKNOWN)
-        snprintf(wanted, CODEC_NKEY_PUBLIC + 1, "%.*s", (int)slice_first(owner, CODEC_NKEY_PUBLIC).len,
+        snprintf(wanted, NKEY_ID_MAX + 1, "%.*s", (int)slice_first(owner, NKEY_ID_MAX).len,
                  (const char *)owner.ptr);
     else if (v != LOGIN_OK)
         fail(a, "%s", note[0] == '\0' ? "Proxy connection required" : note);
@@ -307,7 +335,7 @@ static enum login_verdict judge_in_operator_mode(struct callout_answer *a, const
 
 enum login_verdict callout_judge(struct callout_answer *a, const struct callout_asked *asked,
                                  const struct accounts *t, struct login *out, struct account **account,
-                                 struct permissions **perms, char wanted[CODEC_NKEY_PUBLIC + 1])
+                                 struct permissions **perms, char wanted[NKEY_ID_MAX + 1])
 {
     int64_t left = 0;
     *out = (struct login){.user = NULL};

@@ -10,6 +10,14 @@
 #include "account/login.h"
 
 #define CALLOUT_SUBJECT "$SYS.REQ.USER.AUTH"
+#define CALLOUT_INBOX   "$SYS._INBOX." /* The service's responses go to subjects with this prefix. */
+
+/* What a user's account has to do with a service. */
+enum callout_role {
+    CALLOUT_ELSEWHERE, /* The account has no service. */
+    CALLOUT_SERVICE,   /* The user may receive requests and respond, but not send one. */
+    CALLOUT_GUEST,     /* The user may neither send nor receive requests or responses. */
+};
 
 struct callout_config {
     slice issuer;  /* account key that signs answers and users */
@@ -36,11 +44,18 @@ bool callout_applies(const struct accounts *t, const struct account *bound, slic
 /* Returns whether this user of this account is one of `auth_users`, in the service's account. */
 bool callout_is_service(const struct accounts *t, const struct account *bound, slice name);
 
+/* Adds the deny entries of the role to *config. Returns the memory that the lists then point into, which the
+ * caller frees, or NULL on allocation failure. */
+void *callout_restrict(struct permissions_config *config, enum callout_role role);
+
+/* Returns the algorithm with which the server signs its requests to this service. A service that shows no
+ * sign of knowing ML-DSA gets Ed25519, if that is allowed. */
+enum nkey_alg callout_algorithm(const struct accounts *t, const struct callout_config *c);
+
 /* ---- the response ---- */
 
 struct callout_answer {
     struct jwt *response, *user; /* `user` may be NULL. */
-    bool sealed;                 /* The response was encrypted with the service's curve key. */
     char reason[JWT_ERROR_MAX];  /* The reason why the response was rejected, or empty. */
     /* Why the user JWT inside the response could not be read. */
     char user_fault[JWT_ERROR_MAX];
@@ -53,6 +68,7 @@ struct callout_asked {
     slice server;             /* this server's key */
     unsigned connection_type; /* one of ACCOUNT_CONN_* */
     const char *address;      /* The connection's remote address. */
+    const char *claimed;      /* The name or nkey under which the connection has asked to log in. */
     struct jwt *presented;    /* the user JWT that the server has verified, or NULL */
     bool proxied;
     bool needs_proxy; /* The configured user requires a proxy, whatever the service replies. */
@@ -69,7 +85,7 @@ void callout_read(struct callout_answer *a, const struct callout_asked *asked,
  * has the cause. */
 enum login_verdict callout_judge(struct callout_answer *a, const struct callout_asked *asked,
                                  const struct accounts *t, struct login *out, struct account **account,
-                                 struct permissions **perms, char wanted[CODEC_NKEY_PUBLIC + 1]);
+                                 struct permissions **perms, char wanted[NKEY_ID_MAX + 1]);
 void callout_answer_free(struct callout_answer *a);
 
 #endif

@@ -1,7 +1,7 @@
 #include "account/claimed.h"
 
+#include "account/account_hashes.h"
 #include "account/grants.h"
-#include "account/callout.h"
 #include "identity/stamp_tags.h"
 #include <midge/subject.h>
 #include <stdio.h>
@@ -82,15 +82,25 @@ static enum share_response response_of(slice type)
                                            : SHARE_SINGLETON;
 }
 
+/* Returns the subject with the hashes of its accounts, or an empty slice if a function cannot be resolved. */
+static slice resolved(const struct claimed_world *w, slice subject, slice own, slice exporter)
+{
+    const struct hashed_accounts names = {.own = own, .exporter = exporter};
+    return account_hashes_resolve(&subject, &names, w->arena) == NULL ? subject : SLICE_EMPTY;
+}
+
 static bool convert_exports(struct claimed_world *w, const struct account_claims *a,
                             struct account_config *out)
 {
     const struct claim_export *e = a->exports.items;
     struct export_config *to = arena_array(w->arena, a->exports.count, sizeof *to);
     for (size_t i = 0; to != NULL && i < a->exports.count; i++) {
-        to[i] = (struct export_config){
+        const slice subject = resolved(w, e[i].subject, out->name, SLICE_EMPTY);
+        if (subject.len == 0)
+            continue;
+        to[out->export_count++] = (struct export_config){
             .service = e[i].type == CLAIM_SERVICE,
-            .subject = e[i].subject,
+            .subject = subject,
             .token_position = (int64_t)e[i].token_position,
             .response = response_of(e[i].response_type),
             .threshold = e[i].response_threshold,
@@ -102,46 +112,41 @@ static bool convert_exports(struct claimed_world *w, const struct account_claims
         };
     }
     out->exports = to;
-    out->export_count = a->exports.count;
     return to != NULL;
 }
 
 /* ---- activations ---- */
 
 /* The same choice as share.c makes: the exact export, else the first that covers the subject. */
-static const struct claim_export *export_of(const struct account_claims *a, enum claim_share type,
-                                            slice subject)
+static const struct claim_export *export_of(const struct claimed_world *w, const struct jwt *exporter,
+                                            enum claim_share type, slice subject)
 {
-    const struct claim_export *e = a->exports.items, *wider = NULL;
-    for (size_t i = 0; i < a->exports.count; i++) {
-        if (e[i].type != type)
+    const struct claim_export *e = exporter->account.exports.items, *wider = NULL;
+    for (size_t i = 0; i < exporter->account.exports.count; i++) {
+        const slice exported = resolved(w, e[i].subject, exporter->subject, SLICE_EMPTY);
+        if (e[i].type != type || exported.len == 0)
             continue;
-        if (slice_eq(e[i].subject, subject))
+        if (slice_eq(exported, subject))
             return &e[i];
-        if (wider == NULL && codec_subject_subset(subject, e[i].subject))
+        if (wider == NULL && codec_subject_subset(subject, exported))
             wider = &e[i];
     }
     return wider;
 }
 
-static bool is_signer(const struct jwt *account, slice key)
+static bool is_valid_activation(const struct claimed_world *w, const struct jwt *t,
+                                const struct jwt *exporter, const struct claim_import *im, slice subject,
+                                slice importer)
 {
-    for (size_t i = 0; i < account->account.signer_count; i++) {
-        if (slice_eq(account->account.signers[i].key, key))
-            return true;
-    }
-    return slice_eq(account->subject, key);
-}
-
-static bool is_valid_activation(const struct jwt *t, const struct jwt *exporter,
-                                const struct claim_import *im, slice subject, slice importer, int64_t now)
-{
+    const int64_t now = w->now;
+    const struct claim_signer *signer;
     slice owner = t->activation.issuer_account.len > 0 ? t->activation.issuer_account : t->issuer;
-    const struct claim_export *e = export_of(&exporter->account, im->type, subject);
-    return e != NULL && slice_eq(owner, exporter->subject) && is_signer(exporter, t->issuer) &&
-           slice_eq(t->subject, importer) && t->activation.kind == im->type &&
-           codec_subject_subset(subject, t->activation.subject) && jwt_time_fault(t, now) == NULL &&
-           (t->expires == 0 || t->expires > now) && !login_is_revoked(&e->revocations, importer, t->issued);
+    const struct claim_export *e = export_of(w, exporter, im->type, subject);
+    return e != NULL && slice_eq(owner, exporter->subject) &&
+           trust_account_signed(w->trust, exporter, t, &signer) && slice_eq(t->subject, importer) &&
+           t->activation.kind == im->type && codec_subject_subset(subject, t->activation.subject) &&
+           jwt_time_fault(t, now) == NULL && (t->expires == 0 || t->expires > now) &&
+           !login_is_revoked(&e->revocations, importer, t->issued);
 }
 
 static bool is_activated(struct claimed_world *w, const struct jwt *importer, size_t i, slice subject)
@@ -149,7 +154,7 @@ static bool is_activated(struct claimed_world *w, const struct jwt *importer, si
     const struct claim_import *im = (const struct claim_import *)importer->account.imports.items + i;
     const struct jwt *exporter = im->token.len == 0 ? NULL : w->find(w->ctx, im->account);
     const struct jwt *t = exporter == NULL ? NULL : jwt_activation(importer, i);
-    bool ok = t != NULL && is_valid_activation(t, exporter, im, subject, importer->subject, w->now);
+    bool ok = t != NULL && is_valid_activation(w, t, exporter, im, subject, importer->subject);
     if (t != NULL)
         note_next_change(w, ok ? t->expires : t->not_before);
     return ok;
@@ -182,27 +187,34 @@ static bool convert_imports(struct claimed_world *w, const struct jwt *t, struct
     size_t count = t->account.imports.count;
     struct import_config *to = arena_array(w->arena, count, sizeof *to);
     for (size_t i = 0; to != NULL && i < count; i++) {
-        convert_import(&im[i], &to[i]);
-        to[i].activated = is_activated(w, t, i, to[i].subject);
+        struct import_config *c = &to[out->import_count];
+        convert_import(&im[i], c);
+        if (import_resolve_hashes(c, t->subject, w->arena) != NULL)
+            continue;
+        c->activated = is_activated(w, t, i, c->subject);
+        out->import_count++;
     }
     out->imports = to;
-    out->import_count = count;
     return to != NULL;
 }
 
 /* ---- mappings ---- */
 
-static bool convert_mapping(struct claimed_world *w, const struct claim_mapping *m, struct mapping_config *to)
+/* A subject whose function cannot be resolved becomes empty, which mapping_check refuses. */
+static bool convert_mapping(struct claimed_world *w, slice account, const struct claim_mapping *m,
+                            struct mapping_config *to)
 {
     const struct claim_target *t = m->targets.items;
     struct mapping_destination *list = arena_array(w->arena, m->targets.count, sizeof *list);
     for (size_t i = 0; list != NULL && i < m->targets.count; i++)
         list[i] = (struct mapping_destination){
-            .subject = t[i].subject,
+            .subject = resolved(w, t[i].subject, account, SLICE_EMPTY),
             .weight = t[i].weight == 0 ? 100 : (int)t[i].weight,
             .cluster = t[i].cluster,
         };
-    *to = (struct mapping_config){.source = m->subject, .destinations = list, .count = m->targets.count};
+    *to = (struct mapping_config){.source = resolved(w, m->subject, account, SLICE_EMPTY),
+                                  .destinations = list,
+                                  .count = m->targets.count};
     return list != NULL;
 }
 
@@ -215,7 +227,7 @@ static bool convert_mappings(struct claimed_world *w, const struct account_claim
     if (to == NULL)
         return false;
     for (size_t i = 0; i < a->mapping_count; i++) {
-        if (!convert_mapping(w, &a->mappings[i], &to[out->mapping_count]))
+        if (!convert_mapping(w, out->name, &a->mappings[i], &to[out->mapping_count]))
             return false;
         out->mapping_count += mapping_check(&to[out->mapping_count], err, sizeof err);
     }
@@ -230,7 +242,8 @@ bool claimed_mappings_check(const struct jwt *t, char err[MAPPING_ERROR_MAX])
     bool ok = w.arena != NULL;
     snprintf(err, MAPPING_ERROR_MAX, "out of memory");
     for (size_t i = 0; ok && i < t->account.mapping_count; i++)
-        ok = convert_mapping(&w, &t->account.mappings[i], &m) && mapping_check(&m, err, MAPPING_ERROR_MAX);
+        ok = convert_mapping(&w, t->subject, &t->account.mappings[i], &m) &&
+             mapping_check(&m, err, MAPPING_ERROR_MAX);
     arena_free(w.arena);
     return ok;
 }
@@ -306,27 +319,33 @@ bool claimed_has_rules(const struct claim_permissions *p)
     return count_rules(p) > 0 || p->has_responses;
 }
 
-struct permissions *claimed_permissions(const struct claim_permissions *p, bool with_service, uint64_t seed,
-                                        bool *none)
+enum callout_role claimed_callout_role(const struct account_claims *a, slice user)
 {
-    size_t count = count_rules(p) + with_service;
-    *none = !claimed_has_rules(p) && !with_service;
+    for (size_t i = 0; i < a->callout.users.count; i++) {
+        if (slice_eq(a->callout.users.items[i], user))
+            return CALLOUT_SERVICE;
+    }
+    return a->callout.users.count > 0 ? CALLOUT_GUEST : CALLOUT_ELSEWHERE;
+}
+
+struct permissions *claimed_permissions(const struct claim_permissions *p, enum callout_role role,
+                                        uint64_t seed, bool *none)
+{
+    *none = !claimed_has_rules(p) && role == CALLOUT_ELSEWHERE;
     if (*none)
         return NULL;
-    struct permission_entry *items = calloc(count + 1, sizeof *items), *room = items;
+    struct permission_entry *items = calloc(count_rules(p) + 1, sizeof *items), *room = items;
     if (items == NULL)
         return NULL;
     struct permissions_config config = {.seed = seed, .responses = p->has_responses};
     config.publish = rules_of(&p->publish, &room);
-    if (with_service) {
-        room++->subject = SLICE_LIT(CALLOUT_SUBJECT);
-        config.publish.deny.count++;
-    }
     config.subscribe = rules_of(&p->subscribe, &room);
     config.subscribe.restricted = false;
     config.max_responses = p->responses.max;
     config.response_ns = p->responses.ttl;
-    struct permissions *made = permissions_new(&config, NULL);
+    void *deny = callout_restrict(&config, role);
+    struct permissions *made = deny == NULL ? NULL : permissions_new(&config, NULL);
+    free(deny);
     free(items);
     return made;
 }

@@ -6,7 +6,7 @@
 #ifndef ACCOUNT_CLAIMED_H
 #define ACCOUNT_CLAIMED_H
 
-#include "account/accounts.h"
+#include "account/callout.h"
 #include "base/arena.h"
 #include "identity/jwt.h"
 
@@ -14,6 +14,7 @@ struct claimed_world {
     /* Returns the JWT of an account, or NULL. The JWT stays valid as long as the arena. */
     const struct jwt *(*find)(void *ctx, slice account);
     void *ctx;
+    const struct trust *trust;
     int64_t now; /* Unix seconds */
     /* Output: the next Unix second at which an activation or an account changes its validity, or 0 for
      * never. */
@@ -30,10 +31,12 @@ bool claimed_mappings_check(const struct jwt *t, char err[MAPPING_ERROR_MAX]);
 
 /* Compiles the permissions of a JWT or a scope template. Returns NULL and sets *none if there are no rules,
  * so that everything is allowed. NULL without *none means an invalid rule or an allocation failure. `seed` is
- * random. `with_service` says that the account hosts an auth callout service; publishing to CALLOUT_SUBJECT
- * is then denied. */
-struct permissions *claimed_permissions(const struct claim_permissions *p, bool with_service, uint64_t seed,
-                                        bool *none);
+ * random. */
+struct permissions *claimed_permissions(const struct claim_permissions *p, enum callout_role role,
+                                        uint64_t seed, bool *none);
+/* Returns the role of the account's user with this key, which is empty for one that a service has admitted.
+ */
+enum callout_role claimed_callout_role(const struct account_claims *a, slice user);
 /* Marks new permissions, which may be NULL, if the user JWT has GRANTS_TAG. */
 void claimed_mark_grants(struct permissions *p, const struct jwt *user);
 bool claimed_has_rules(const struct claim_permissions *p);

@@ -40,9 +40,9 @@ enum { GRANT_NAME_MAX = 1024 }; /* bytes */
 /* A user JWT with this tag has lists that were made from grants. */
 #define GRANTS_TAG "midge.grants"
 
-/* The lists of a few grants make a user JWT longer than the default max_control_line. Unless that key is set,
- * a login may exceed it by this many bytes. */
-enum { GRANTS_JWT_MAX = 32 << 10 };
+/* The lists of a few grants make a user JWT longer than the default max_control_line. This is the default
+ * max_connect_line of a server that takes JWTs. */
+enum { GRANTS_CONNECT_MAX = 64 << 10 };
 
 struct grant {
     enum grant_kind kind;

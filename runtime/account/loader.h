@@ -27,7 +27,7 @@ struct account_load_request {
     struct account_load_request *next; /* This field and the following ones are private. */
     void *owner;
     void (*done)(struct net_task *task, struct net_loop *loop);
-    char account[CODEC_NKEY_PUBLIC + 1];
+    char account[NKEY_ID_MAX + 1];
 };
 
 struct account_loader {
@@ -40,7 +40,7 @@ struct account_loader {
 static inline bool accounts_can_load(const struct accounts_ref *ref, slice name)
 {
     return ref->loader != NULL && accounts_trust(accounts_now(ref)) != NULL &&
-           name.len == CODEC_NKEY_PUBLIC && codec_nkey_is(name, CODEC_NKEY_ACCOUNT);
+           nkey_is_id(name, CODEC_NKEY_ACCOUNT);
 }
 
 /* Loads the account, then runs `done` on `loop`. By then every loop has seen the table that holds the

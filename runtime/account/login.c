@@ -6,6 +6,7 @@
 #include "identity/scope.h"
 #include "identity/trust_count.h"
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { ALL_CONN_TYPES = 0x7f, EXPANSION_MAX = 8 << 20 /* bytes of a scope's rules for one user */ };
 
@@ -73,21 +74,17 @@ static enum login_verdict find_account(struct judge *j)
         refuse(j, "Account JWT has expired"); /* It may have been renewed. */
         return LOGIN_UNKNOWN;
     }
-    return trust_has(trust, j->account->issuer) ? LOGIN_OK
-                                                : refuse(j, "Account JWT not signed by trusted operator");
+    if (!trust_vouches(trust, j->account))
+        return refuse(j, "Account JWT not signed by trusted operator");
+    return j->ask->before != NULL || trust_vouches_now(trust, j->account, j->ask->now)
+               ? LOGIN_OK
+               : refuse(j, "Operator JWT has expired");
 }
 
-/* Finds the key that issued the user JWT, and applies its scope. A strict operator does not accept users
- * signed by the account's own key. */
+/* Finds the key that issued the user JWT, and applies its scope. */
 static enum login_verdict find_signer(struct judge *j)
 {
-    const struct account_claims *a = &j->account->account;
-    for (size_t i = 0; i < a->signer_count; i++) {
-        if (slice_eq(a->signers[i].key, j->user->issuer))
-            j->signer = &a->signers[i];
-    }
-    if (j->signer == NULL && (!slice_eq(j->user->issuer, j->account->subject) ||
-                              trust_is_strict(accounts_trust(j->table), j->account->issuer)))
+    if (!trust_account_signed(accounts_trust(j->table), j->account, j->user, &j->signer))
         return refuse(j, "User JWT issuer is not known");
     if (j->signer == NULL || !j->signer->scoped)
         return LOGIN_OK;
@@ -108,6 +105,9 @@ static enum login_verdict check_against_account(const struct judge *j)
         return refuse(j, "Connection type not allowed");
     if (!j->called_out && !j->limits->bearer && j->ask->unproven != NULL)
         return refuse(j, j->ask->unproven);
+    if (!j->called_out && !j->limits->bearer &&
+        !accounts_allow_algorithms(j->table, 1u << nkey_alg_of(j->user->key)))
+        return refuse(j, "User nkey algorithm not allowed");
     if (login_is_revoked(&j->account->account.revocations, j->user->subject, j->user->issued)) {
         refuse(j, "User authentication revoked");
         return LOGIN_REVOKED;
@@ -152,7 +152,8 @@ static enum login_verdict make_permissions(const struct judge *j, struct permiss
     }
     const struct account_claims *a = &j->account->account;
     const struct claim_permissions *rules = claimed_has_rules(&made) ? &made : &a->defaults;
-    *perms = ok ? claimed_permissions(rules, a->callout.users.count > 0, j->ask->seed, &none) : NULL;
+    const enum callout_role role = claimed_callout_role(a, j->called_out ? SLICE_EMPTY : j->user->subject);
+    *perms = ok ? claimed_permissions(rules, role, j->ask->seed, &none) : NULL;
     claimed_mark_grants(*perms, j->user);
     arena_free(arena);
     return *perms != NULL || none ? LOGIN_OK : refuse(j, "User JWT generated invalid permissions");
@@ -160,24 +161,15 @@ static enum login_verdict make_permissions(const struct judge *j, struct permiss
 
 /* ---- existing logins ---- */
 
-const struct claim_signer *login_signer(const struct jwt *account, slice key)
-{
-    for (size_t i = 0; i < account->account.signer_count; i++) {
-        if (slice_eq(account->account.signers[i].key, key))
-            return &account->account.signers[i];
-    }
-    return NULL;
-}
-
 /* Returns whether the user's signing key was removed or has changed its scope since the last check. That ends
  * the login. */
 static bool has_lost_signer(const struct judge *j)
 {
     const struct jwt *before = j->account_before;
-    if (before == NULL || before == j->account || slice_eq(j->user->issuer, j->account->subject))
+    if (before == NULL || before == j->account || slice_eq(j->user->issuer, j->account->key_id))
         return false;
-    const struct claim_signer *was = login_signer(before, j->user->issuer),
-                              *is = login_signer(j->account, j->user->issuer);
+    const struct claim_signer *was = jwt_signer(before, j->user->issuer),
+                              *is = jwt_signer(j->account, j->user->issuer);
     return is == NULL || was == NULL || is->scoped != was->scoped || !slice_eq(is->scope, was->scope);
 }
 
@@ -265,6 +257,7 @@ void login_drop(struct login *l)
     jwt_unref(l->account);
     jwt_unref(l->presented);
     jwt_unref(l->presented_account);
+    free(l->claimed);
     *l = (struct login){.user = NULL};
 }
 

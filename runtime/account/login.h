@@ -21,6 +21,9 @@ struct login {
     /* The JWT that a user of an account's auth callout presented, and the claims by which it was judged, or
      * NULL. The login lasts only while both JWTs are valid. */
     struct jwt *presented, *presented_account;
+    /* The user name or NKey that a client of the configured auth callout has sent, or NULL. A reload may
+     * require a proxy of that user. */
+    char *claimed;
     /* The fingerprint of the rule that admitted an OIDC token, or 0. Such a login has only this and
      * `expires`. */
     uint64_t oidc_rule;
@@ -70,8 +73,6 @@ void login_drop(struct login *l);
 /* Returns the ACCOUNT_CONN_* bits for the names, in any letter case. An empty list gives all types. Unknown
  * names are skipped, so a list of only unknown names gives 0. */
 unsigned login_connection_types(const struct codec_json_strings *names);
-/* Returns the account's signing key of that name, or NULL. */
-const struct claim_signer *login_signer(const struct jwt *account, slice key);
 bool login_is_revoked(const struct claim_revocations *r, slice key, int64_t issued);
 
 #endif

@@ -453,17 +453,17 @@ bool permissions_reserved_reply(slice reply)
 
 /* ---- receiving ---- */
 
+static bool is_in_allow_list(const struct permissions *p, slice subject, slice queue)
+{
+    if (p->subscribe.allow == NULL)
+        return true;
+    struct subject_set_hit hit = subject_set_ask(p->subscribe.allow, subject, queue);
+    return queue.len > 0 && hit.queued ? hit.queue_match : hit.plain;
+}
+
 bool permissions_receive(const struct permissions *p, slice subject, slice queue)
 {
-    if (p == NULL)
-        return true;
-    if (p->subscribe.allow != NULL) {
-        struct subject_set_hit hit = subject_set_ask(p->subscribe.allow, subject, queue);
-        bool allowed = queue.len > 0 && hit.queued ? hit.queue_match : hit.plain;
-        if (!allowed)
-            return false;
-    }
-    return permissions_deliver(p, subject, queue);
+    return p == NULL || (is_in_allow_list(p, subject, queue) && permissions_deliver(p, subject, queue));
 }
 
 bool permissions_guard_inbox(const struct permissions *p, slice subject)
@@ -482,9 +482,17 @@ bool permissions_is_one_inbox(slice pattern)
            !(codec_subject_token(&rest, &token) && codec_subject_has_wildcard(token));
 }
 
+/* A deny entry `foo.*` matches the text `foo.>`, but leaves its longer subjects. Deliveries are filtered. */
+static bool is_denied_in_part(const struct permissions *p, slice subject, slice queue)
+{
+    return subject.len > 0 && subject.ptr[subject.len - 1] == '>' && codec_subject_has_wildcard(subject) &&
+           reply_prefix_strip(subject).len == subject.len && is_in_allow_list(p, subject, queue) &&
+           !subject_set_covers(p->subscribe.deny, subject, queue);
+}
+
 bool permissions_subscribe(const struct permissions *p, slice subject, slice queue)
 {
-    return permissions_receive(p, subject, queue);
+    return permissions_receive(p, subject, queue) || is_denied_in_part(p, subject, queue);
 }
 
 bool permissions_subscribe_part(const struct permissions *p, slice subject, slice queue)

@@ -271,23 +271,36 @@ static bool are_alike(const struct permissions *a, const struct permissions *b)
            permissions_have_grants(a) == permissions_have_grants(b);
 }
 
+static bool lacks_proxy(const struct accounts *t, const char *claimed)
+{
+    const struct user *u = claimed == NULL ? NULL : accounts_user(t, slice_str(claimed), false);
+    if (u == NULL && claimed != NULL)
+        u = accounts_user(t, slice_str(claimed), true);
+    return u != NULL && u->proxy_required;
+}
+
 /* A user that the configured auth callout service let in is in no table. The service's decision holds for as
- * long as its key is still the configured issuer, the account exists, and any default permissions that the
- * user has got are unchanged. */
+ * long as its key is still the configured issuer, the account exists, the configuration demands no proxy, and
+ * any default permissions that the user has got are unchanged. */
 static bool callout_holds(const struct principal *p, const struct accounts *t, const struct login *login)
 {
     const struct callout_config *callout = accounts_callout(t);
-    return callout != NULL && slice_eq(callout->issuer, login->user->issuer) &&
+    return callout != NULL && jwt_is_signed_by(login->user, callout->issuer) &&
+           accounts_allow_algorithms(t, login->user->algorithms) && !lacks_proxy(t, login->claimed) &&
            accounts_find(t, p->account->name) == p->account &&
            (claimed_has_rules(&login->user->user.limits.permissions) ||
             are_alike(p->perms, accounts_callout_defaults(t, p->account)));
 }
 
-/* Returns whether the account of a user JWT still has the claims by which that JWT was judged. */
+/* Returns whether the account of a user JWT still has the claims by which that JWT was judged. A reload may
+ * also have made its operator strict, or have refused an algorithm. */
 static bool is_unchanged(const struct accounts *t, const struct jwt *user, const struct jwt *account)
 {
+    const struct claim_signer *signer;
     return account != NULL && trust_admits(accounts_trust(t), login_account(user)) &&
-           accounts_claims(t, login_account(user)) == account;
+           accounts_claims(t, login_account(user)) == account &&
+           trust_account_signed(accounts_trust(t), account, user, &signer) &&
+           accounts_allow_algorithms(t, 1u << nkey_alg_of(user->key));
 }
 
 static enum principal_review review(const struct principal *p, const struct accounts *t,

@@ -6,8 +6,8 @@
 #include <string.h>
 
 struct proxy_key {
-    uint8_t key[CODEC_NKEY_KEY];
-    char text[PROXY_KEY_TEXT];
+    struct nkey_public key;
+    char text[PROXY_KEY_TEXT]; /* empty: its algorithm is refused */
 };
 
 struct proxies {
@@ -16,7 +16,7 @@ struct proxies {
     struct proxy_key keys[];
 };
 
-struct proxies *proxies_new(const slice *keys, size_t count)
+struct proxies *proxies_new(const slice *keys, size_t count, unsigned refused)
 {
     struct proxies *p = calloc(1, sizeof *p + count * sizeof p->keys[0]);
     if (p == NULL)
@@ -24,10 +24,12 @@ struct proxies *proxies_new(const slice *keys, size_t count)
     atomic_init(&p->refs, 1);
     for (size_t i = 0; i < count; i++) {
         struct proxy_key *k = &p->keys[p->count];
-        enum codec_nkey_kind kind;
-        if (!codec_nkey_decode_public(keys[i], &kind, k->key))
+        char room[NKEY_ID_MAX];
+        if (!nkey_read_public(keys[i], &k->key))
             continue;
-        memcpy(k->text, keys[i].ptr, CODEC_NKEY_PUBLIC);
+        const slice id = nkey_id(keys[i], room);
+        if ((refused & 1u << k->key.alg) == 0 && id.len < sizeof k->text)
+            memcpy(k->text, id.ptr, id.len);
         p->count++;
     }
     return p;
@@ -59,10 +61,10 @@ bool proxies_has(const struct proxies *p, const char *key)
     return false;
 }
 
-const char *proxies_signer(const struct proxies *p, slice message, const uint8_t sig[64])
+const char *proxies_signer(const struct proxies *p, slice message, slice sig)
 {
     for (size_t i = 0; i < p->count; i++) {
-        if (nkey_verify(p->keys[i].key, message, sig))
+        if (p->keys[i].text[0] != '\0' && nkey_verify_raw(&p->keys[i].key, NKEY_FOR_PROXY, message, sig))
             return p->keys[i].text;
     }
     return NULL;

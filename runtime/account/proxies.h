@@ -6,22 +6,23 @@
 #ifndef ACCOUNT_PROXIES_H
 #define ACCOUNT_PROXIES_H
 
-#include <midge/nkeys.h>
+#include "identity/nkey_text.h"
 
-#define PROXY_KEY_TEXT (CODEC_NKEY_PUBLIC + 1)
+#define PROXY_KEY_TEXT (NKEY_ID_MAX + 1) /* A proxy is named by the ID of its key. */
 
 struct proxies;
 
-/* Returns a set of public nkeys of any kind, or NULL on allocation failure. Invalid keys are skipped. */
-struct proxies *proxies_new(const slice *keys, size_t count);
+/* Returns a set of public nkeys of any kind, or NULL on allocation failure. Invalid keys are skipped.
+ * A key whose algorithm is in the set `refused` (identity/jwt.h) counts, but is not trusted. */
+struct proxies *proxies_new(const slice *keys, size_t count, unsigned refused);
 struct proxies *proxies_ref(struct proxies *p);
 void proxies_unref(struct proxies *p); /* NULL is fine */
 
 size_t proxies_count(const struct proxies *p);
 /* Returns whether the key is in the set. */
 bool proxies_has(const struct proxies *p, const char *key);
-/* Returns the text of the first key that verifies the signature, or NULL. This takes 0.1 ms for each key, so
+/* Returns the ID of the first key that verifies the signature, or NULL. This takes 0.1 ms for each key, so
  * run it as a job. */
-const char *proxies_signer(const struct proxies *p, slice message, const uint8_t sig[64]);
+const char *proxies_signer(const struct proxies *p, slice message, slice sig);
 
 #endif

@@ -350,20 +350,11 @@ static void make_label(struct client *c, slice forwarded)
     c->label = must_strdup(text);
 }
 
-/* Returns the bytes by which the first CONNECT may exceed max_control_line. */
-static uint32_t room_for_credentials(const struct client *c, const struct client_settings *s)
-{
-    const struct accounts *accounts = accounts_now(&c->host->accounts);
-    if (accounts_oidc(accounts) != NULL)
-        return OIDC_TOKEN_MAX;
-    return accounts_trust(accounts) != NULL && s->has_default_control_line ? GRANTS_JWT_MAX : 0;
-}
-
 static void apply_settings(struct client *c, const struct client_settings *s)
 {
     /* client_gate lets only CONNECT reach the parser before the login. */
     bool awaits_login = !c->connected && !c->authenticated && c->auth_required;
-    c->parser.max_control_line = s->max_control_line + (awaits_login ? room_for_credentials(c, s) : 0);
+    c->parser.max_control_line = awaits_login ? s->max_connect_line : s->max_control_line;
     c->conn.write_deadline = s->write_deadline;
     principal_set_limits(&c->principal, s->max_payload, s->max_subs);
 }

@@ -10,6 +10,7 @@
 #include "account/claimed.h"
 #include "client/client_view.h"
 #include "client/log_peers.h"
+#include "client/server_keys.h"
 #include "client/urls.h"
 #include "delivery/internal_sub.h"
 #include "identity/nkey.h"
@@ -68,7 +69,9 @@ struct callout {
     bool ok;     /* The request was signed, and encrypted if required, without an error. */
     uint8_t nonce[XKEY_NONCE];
     char reply[REPLY_MAX], address[INET6_ADDRSTRLEN];
-    char user[CODEC_NKEY_PUBLIC + 1], server[CODEC_NKEY_PUBLIC + 1];
+    char user[CODEC_NKEY_PUBLIC + 1], issuer[NKEY_ID_MAX];
+    char *claimed;                       /* as in struct login */
+    const struct server_key *key, *xkey; /* `xkey` is NULL unless the request is encrypted. */
 };
 
 /* ---- ending a callout ---- */
@@ -94,6 +97,7 @@ static void finish_callout(struct callout *q, struct client_callout_result *r)
     jwt_unref(q->asked.presented);
     free(q->text.ptr);
     free(q->config);
+    free(q->claimed);
     free(q);
 }
 
@@ -164,7 +168,7 @@ static void account_fetched(struct net_task *task, struct net_loop *l)
 
 static void apply_response(struct callout *q)
 {
-    char wanted[CODEC_NKEY_PUBLIC + 1];
+    char wanted[NKEY_ID_MAX + 1];
     struct client_callout_result r = {.reason = ""};
     const struct accounts *t = accounts_now(&q->host->accounts);
     errno = 0;
@@ -203,7 +207,8 @@ static void apply_response(struct callout *q)
 static void parse_response_job(void *ctx)
 {
     struct callout *q = ctx;
-    callout_read(&q->answer, &q->asked, q->host->xseed, codec_out_slice(&q->text));
+    callout_read(&q->answer, &q->asked, q->xkey != NULL ? q->xkey->seed.secret : NULL,
+                 codec_out_slice(&q->text));
 }
 
 static void on_response_parsed(void *ctx)
@@ -251,21 +256,23 @@ static void put_strings(struct codec_json_writer *w, const char *key, const stru
     codec_json_array_end(w);
 }
 
-static void put_server(struct codec_json_writer *w, const struct client_host *h,
-                       const struct client_settings *s, bool sealed)
+static void put_server(struct codec_json_writer *w, const struct callout *q)
 {
+    const struct client_settings *s = client_settings(q->host);
     struct codec_info cluster = {0};
-    client_urls_fill(h, false, &cluster);
+    client_urls_fill(q->host, false, &cluster);
     codec_json_key(w, SLICE_LIT("server_id"));
     codec_json_object(w);
     codec_json_put_string(w, "name", s->info.server_name);
     codec_json_put_string(w, "host", s->info.host);
-    codec_json_put_string(w, "id", s->info.server_id);
+    codec_json_put_string(w, "id", q->key->id);
+    if (q->key->seed.alg != NKEY_CLASSICAL)
+        codec_json_put_string(w, "public_key", q->key->public);
     put_if_not_empty(w, "version", s->info.version);
     put_if_not_empty(w, "cluster", cluster.cluster);
     put_strings(w, "tags", &s->tags);
-    if (sealed)
-        codec_json_put_string(w, "xkey", s->info.xkey);
+    if (q->xkey != NULL)
+        codec_json_put_string(w, "xkey", q->xkey->public);
     codec_json_object_end(w);
 }
 
@@ -359,7 +366,7 @@ static void put_claims(struct callout *q, const struct callout_guest *g)
 {
     struct codec_json_writer w = codec_json_writer_on(&q->text);
     codec_json_object(&w);
-    put_server(&w, q->host, client_settings(q->host), q->config->xkey.len > 0);
+    put_server(&w, q);
     codec_json_put_string(&w, "user_nkey", slice_str(q->user));
     put_client_info(&w, g);
     put_options(&w, g->said);
@@ -374,16 +381,16 @@ static void sign_request_job(void *ctx)
 {
     struct callout *q = ctx;
     struct codec_out token = {.grow = delivery_text_grow};
-    q->ok = codec_out_ok(&q->text) &&
-            jwt_write(&token, &q->head, codec_out_slice(&q->text), CODEC_NKEY_SERVER, q->host->seed);
+    q->ok =
+        codec_out_ok(&q->text) && jwt_write_as(&token, &q->head, codec_out_slice(&q->text), &q->key->seed);
     free(q->text.ptr);
     q->text = token;
     if (!q->ok || q->config->xkey.len == 0)
         return;
     struct codec_out sealed = {.grow = delivery_text_grow};
-    uint8_t *to = codec_out_room(&sealed, token.len + XKEY_MORE);
+    uint8_t *to = codec_out_room(&sealed, token.len + xkey_overhead(q->config->xkey));
     q->ok = to != NULL &&
-            xkey_seal(q->host->xseed, q->config->xkey, q->nonce, codec_out_slice(&token), to) == NULL;
+            xkey_seal(q->xkey->seed.secret, q->config->xkey, q->nonce, codec_out_slice(&token), to) == NULL;
     free(token.ptr);
     q->text = sealed;
 }
@@ -394,7 +401,7 @@ static void publish_request(void *ctx)
     struct delivery *d = delivery_on(q->host->delivery, q->loop);
     struct origin from = {.from = FROM_INTERNAL, .self = &q->of->box, .no_echo = true};
     struct message_sizes sizes;
-    char hdr[128] = "";
+    char hdr[64 + NKEY_TEXT_MAX] = "";
     net_enter(q->loop);
     if (refuse_if_expired(q))
         return;
@@ -403,8 +410,7 @@ static void publish_request(void *ctx)
         return;
     }
     if (q->config->xkey.len > 0)
-        snprintf(hdr, sizeof hdr, "NATS/1.0\r\nNats-Server-Xkey: %.*s\r\n\r\n",
-                 LOG_SLICE(client_settings(q->host)->info.xkey));
+        snprintf(hdr, sizeof hdr, "NATS/1.0\r\nNats-Server-Xkey: %.*s\r\n\r\n", LOG_SLICE(q->xkey->public));
     q->stage = WAITING;
     q->sub = internal_sub_subscribe(&q->of->box, q->account, slice_str(q->reply), SLICE_EMPTY, q->id);
     if (q->sub == NULL) {
@@ -445,7 +451,7 @@ static void generate_nkey_and_reply(struct callout *q)
     if (!nkey_public_of_seed(seed, key))
         memcpy(key, seed, sizeof key);
     codec_nkey_encode_public(CODEC_NKEY_USER, key, q->user);
-    snprintf(q->reply, sizeof q->reply, "$SYS._INBOX.%8s.%8s", "", "");
+    snprintf(q->reply, sizeof q->reply, CALLOUT_INBOX "%8s.%8s", "", "");
     for (int i = 0; i < 16; i++)
         q->reply[12 + i + (i >= 8)] = digits[random[i] % 62];
 }
@@ -460,6 +466,15 @@ static struct callout *new_callout(const struct callout_guest *g, const struct c
                 LOG_SLICE(config->account));
         return NULL;
     }
+    const struct server_key *key = server_key(g->host, callout_algorithm(t, config)),
+                            *xkey = config->xkey.len == 0 ? NULL
+                                                          : server_xkey(g->host, nkey_alg_of(config->xkey));
+    if (key == NULL || (xkey == NULL && config->xkey.len > 0)) {
+        log_limited(g->host->log, LOG_WRN, "Auth callout not available for account \"%.*s\": %s",
+                    LOG_SLICE(config->account),
+                    nkey_unsupported(NKEY_X_WING) != NULL ? nkey_unsupported(NKEY_X_WING) : "out of memory");
+        return NULL;
+    }
     struct callout *q = all->closed ? NULL : must_calloc(1, sizeof *q);
     struct callout_config *copy = q == NULL ? NULL : callout_copy(config);
     account = copy == NULL ? NULL : account_ref(account);
@@ -468,6 +483,10 @@ static struct callout *new_callout(const struct callout_guest *g, const struct c
         free(q);
         return NULL;
     }
+    const slice claimed = slice_first(g->said->nkey.len > 0 ? g->said->nkey : g->said->user, NKEY_TEXT_MAX);
+    q->claimed = must_text(slice_ptr(claimed), claimed.len);
+    q->key = key;
+    q->xkey = xkey;
     q->of = all;
     q->host = g->host;
     q->loop = g->loop;
@@ -513,19 +532,18 @@ bool client_callout_begin(const struct callout_guest *g, const struct callout_co
     q->asked = (struct callout_asked){.config = q->config,
                                       .operator_mode = accounts_trust(accounts_now(&h->accounts)) != NULL,
                                       .user = slice_str(q->user),
-                                      .server = slice_str(q->server),
+                                      .server = q->key->id,
+                                      .claimed = q->claimed,
                                       .connection_type = g->connection_type,
                                       .address = q->address,
                                       .presented = g->presented == NULL ? NULL : jwt_ref(g->presented),
                                       .proxied = g->proxied,
                                       .needs_proxy = g->needs_proxy,
                                       .now = now};
-    snprintf(q->server, sizeof q->server, "%.*s", LOG_SLICE(client_settings(h)->info.server_id));
-    q->asked.server = slice_str(q->server);
     snprintf(q->address, sizeof q->address, "%.*s", LOG_SLICE(g->ip));
     env_random(h->env, &q->asked.seed, sizeof q->asked.seed);
     q->head = (struct jwt_head){.audience = SLICE_LIT("nats-authorization-request"),
-                                .subject = q->config->issuer,
+                                .subject = nkey_id(q->config->issuer, q->issuer),
                                 .issued = now,
                                 .expires = now + (timeout + INT64_C(999999999)) / NS_PER_SECOND};
     put_claims(q, g);

@@ -128,7 +128,7 @@ static void refuse_reply(struct client *c, slice subject, slice reply)
 /* Returns whether no client may name the reply subject, whatever its permissions. */
 static inline bool is_forbidden_reply(const struct client *c, slice reply)
 {
-    return permissions_reserved_reply(reply) ||
+    return permissions_reserved_reply(reply) || (reply.len > 4 && slice_starts(reply, SLICE_LIT("$JS."))) ||
            api_guard_reaches_api(client_delivery(c), c->principal.account, reply);
 }
 

@@ -64,8 +64,9 @@ static void copy_strings(struct client_view *v, const struct client *c, struct c
         /* A bearer JWT is a secret, because it is enough to log in. */
         bool secret = client_login_of(c)->bearer;
         v->jwt = copy_to_arena(arena, said == NULL || secret ? SLICE_EMPTY : said->jwt);
-        v->tags = keep_tags(arena, &client_login_of(c)->user->tags);
     }
+    if (client_login_of(c) != NULL && client_login_of(c)->user != NULL)
+        v->tags = keep_tags(arena, &client_login_of(c)->user->tags);
     v->issuer_key = copy_to_arena(arena, login_issuer_key(client_login_of(c), account));
     const struct login *bearer = principal_oidc_login(&c->principal);
     const struct oidc_issuer *issuer =

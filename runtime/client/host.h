@@ -17,6 +17,7 @@
 #include "client/log_summary.h"
 #include "client/login_queue.h"
 #include "delivery/delivery.h"
+#include "identity/nkey_text.h"
 #include "net/tls.h"
 #include <midge/info.h>
 
@@ -57,10 +58,10 @@ struct client_settings {
     int64_t max_payload;    /* bytes; -1: no limit */
     size_t max_pending;     /* bytes */
     uint32_t max_control_line;
-    bool has_default_control_line; /* The configuration does not set max_control_line. */
-    uint32_t max_subs;             /* a connection; 0: no limit */
-    uint32_t max_sub_tokens;       /* 0: no limit */
-    int64_t ping_interval;         /* ns */
+    uint32_t max_connect_line; /* the same before the login */
+    uint32_t max_subs;         /* a connection; 0: no limit */
+    uint32_t max_sub_tokens;   /* 0: no limit */
+    int64_t ping_interval;     /* ns */
     uint32_t ping_max;
     int64_t write_deadline;                    /* ns */
     bool write_retry;                          /* write_timeout: retry instead of close */
@@ -160,6 +161,9 @@ struct client_host {
     /* [any loop] Is called when a new link carries the system account. May be NULL. */
     void (*peer_joined)(void *ctx);
     void *peer_joined_ctx;
+    /* [any loop] Is called once for each ML-DSA key that server_key makes. May be NULL. */
+    void (*key_made)(void *ctx, enum nkey_alg);
+    void *key_made_ctx;
     _Atomic bool lame_duck;
     /* Of the attempts in a row to connect to another server that fail, every how manieth is an error in the
      * log: before there ever was a connection, and after one ended. */
@@ -167,7 +171,8 @@ struct client_host {
     _Atomic(struct link_settings *) link_settings[PEER_KINDS]; /* fabric/link/link.h */
     /* How often a link of each kind has been a slow consumer, and how many were closed as stale. */
     _Atomic uint64_t slow_links[PEER_KINDS], stale_links[PEER_KINDS];
-    const uint8_t *seed, *xseed; /* of the server's own keys: Ed25519 and X25519 */
+    const uint8_t *seed, *xseed;                      /* of the server's own keys: Ed25519 and X25519 */
+    _Atomic(struct server_key *) keys[NKEY_ALGS + 1]; /* server_keys.h */
     /* See login_record_add_secret. The first is this server's own, and 0 is none. */
     _Atomic uint64_t login_secrets[LOGIN_SECRETS_MAX];
     atomic_uint peer_secrets;          /* how many were ever added for other servers */

@@ -188,15 +188,16 @@ static bool requires_login(struct client_host *h, const struct accounts *t)
 static bool describe_jwt(const struct jwt *user, const struct jwt *account, bool called_out,
                          struct stored_jwt *out)
 {
-    const struct claim_signer *signer = login_signer(account, user->issuer);
+    const struct claim_signer *signer = jwt_signer(account, user->issuer);
     const struct claim_user_limits *limits =
         signer != NULL && signer->scoped ? &signer->template : &user->user.limits;
-    *out = (struct stored_jwt){.account = account->subject,
-                               .user = user->subject,
-                               .signer = signer != NULL ? signer->key : SLICE_EMPTY,
-                               .issued = user->issued,
-                               .bearer = limits->bearer && !called_out,
-                               .defaults = !claimed_has_rules(&limits->permissions)};
+    *out =
+        (struct stored_jwt){.account = account->subject,
+                            .user = user->subject,
+                            .signer = slice_eq(user->issuer, account->subject) ? SLICE_EMPTY : user->issuer,
+                            .issued = user->issued,
+                            .bearer = limits->bearer && !called_out,
+                            .defaults = !claimed_has_rules(&limits->permissions)};
     return digest_scope(signer, &out->scope);
 }
 
@@ -267,7 +268,8 @@ static const char *check_default_permissions(const struct login_record_check *c,
     bool none;
     uint64_t seed;
     env_random(c->host->env, &seed, sizeof seed);
-    struct permissions *p = claimed_permissions(&a->defaults, a->callout.users.count > 0, seed, &none);
+    struct permissions *p =
+        claimed_permissions(&a->defaults, claimed_callout_role(a, SLICE_EMPTY), seed, &none);
     if (p == NULL && !none)
         return "the account's default permissions cannot be compiled";
     bool allowed = permissions_publish(p, NULL, c->subject);
@@ -287,15 +289,16 @@ static const char *check_jwt_user(struct login_record_check *c, const struct acc
         c->incomplete = true;
         return NULL;
     }
-    const struct claim_signer *signer = login_signer(account, j->signer);
-    if (!trust_admits(trust, j->account) || !trust_has(trust, account->issuer))
+    const struct claim_signer *signer;
+    const bool has_signer =
+        trust_account_has(trust, account, j->signer.len > 0 ? j->signer : j->account, &signer);
+    if (!trust_admits(trust, j->account) || !trust_vouches(trust, account))
         return "its account is no longer trusted";
     if (login_is_revoked(&account->account.revocations, j->user, j->issued))
         return "its user was revoked";
     if (!digest_scope(signer, &scope))
         return no_memory;
-    if (scope != j->scope ||
-        (signer == NULL && (j->signer.len > 0 || trust_is_strict(trust, account->issuer))))
+    if (scope != j->scope || !has_signer)
         return "its user's signing key was removed or has another scope";
     if (j->bearer && account->account.limits.disallow_bearer)
         return "its account no longer allows bearer JWTs";
@@ -316,7 +319,8 @@ static const char *check_callout_user(struct login_record_check *c, const struct
                                       const struct record *r)
 {
     const struct callout_config *callout = accounts_callout(t);
-    if (callout == NULL || !slice_eq(callout->issuer, r->callout))
+    char id[NKEY_ID_MAX];
+    if (callout == NULL || !slice_eq(nkey_id(callout->issuer, id), r->callout))
         return refuse_unknown(c, r, "the auth callout was removed or has another issuer");
     return !r->defaults || permissions_publish(accounts_callout_defaults(t, c->account), NULL, c->subject)
                ? NULL

@@ -156,6 +156,7 @@ struct delivery_peer {
     atomic_bool requeues; /* a route whose server understands requeued messages (peers.h) */
     bool spoke;           /* a leaf connection on which we are the spoke */
     bool checks_referred; /* a leaf connection whose server checks referred targets (targets.h) */
+    bool isolated;        /* a leaf connection that gets no interest and no message of another */
     slice cluster;        /* of the leaf node; may be empty */
     /* If not NULL, this struct is a proxy for that leaf connection in the account of a stream's exporter
      * (import_stream.h). */

@@ -46,6 +46,17 @@ static void describe_publisher(const struct delivery *d, const struct origin *fr
                                      .server = detailed ? d->host->imports->server_name : SLICE_EMPTY};
 }
 
+/* A fast batch's reply subject, which ends in $FI, has its position. By that of a pull request, a consumer on
+ * another server sees when the worker leaves. */
+static bool needs_original_reply(const struct service_import *im, const struct message *m)
+{
+    static const char pull[] = ".CONSUMER.MSG.NEXT.";
+    return (m->reply.len >= 4 && slice_eq_str(slice_from(m->reply, m->reply.len - 4), ".$FI")) ||
+           import_is_pull(m->subject) ||
+           (im->subject.len >= sizeof pull &&
+            memmem(im->subject.ptr, im->subject.len, pull, sizeof pull - 1) != NULL);
+}
+
 /* Builds the client info for the request. In a chain of imports, the first import's header is kept, except
  * that a leaf connection is always described itself. */
 static void build_request_info(const struct delivery *d, const struct origin *from,
@@ -59,9 +70,7 @@ static void build_request_info(const struct delivery *d, const struct origin *fr
     if (!known || is_leaf(from)) {
         describe_publisher(d, from, im, shared, info);
         info->reply = reply;
-        /* Fast batch publishes (reply subjects that end in $FI) need the original reply subject. */
-        if (reply.len == 0 && m->reply.len >= 4 &&
-            slice_eq_str(slice_from(m->reply, m->reply.len - 4), ".$FI"))
+        if (reply.len == 0 && needs_original_reply(im, m))
             info->reply = m->reply;
     }
     info->checked = im->exporter->account->system ? import_checked(from, m) : SLICE_EMPTY;

@@ -39,6 +39,14 @@ static bool is_imported_response(const struct origin *from)
     return from->from == FROM_ROUTE && from->imported;
 }
 
+/* Only a service import connects an isolated leaf node with another one. A route's frame has an origin
+ * cluster if a leaf node has sent the message. */
+static bool breaks_isolation(const struct origin *from, const struct delivery_peer *to)
+{
+    return (to->behind != NULL ? to->behind : to)->isolated && !from->imported &&
+           (from->from >= FROM_LEAF || from->cluster.len > 0);
+}
+
 bool peers_may_forward(const struct origin *from, const struct delivery_peer *to, slice subject)
 {
     if (is_imported_response(from) && to->kind == DELIVERY_ROUTE)
@@ -54,7 +62,7 @@ bool peers_may_forward(const struct origin *from, const struct delivery_peer *to
     if (to->kind == DELIVERY_GATEWAY)
         return from->imported || (from->answer ? !slice_starts(subject, SLICE_LIT("_R_."))
                                                : may_forward[from->from][TO_GATEWAY]);
-    if (returns_to_origin_cluster(from, to))
+    if (returns_to_origin_cluster(from, to) || breaks_isolation(from, to))
         return false;
     if (may_forward[from->from][to->spoke ? TO_SPOKE : TO_LEAF])
         return true;

@@ -4,6 +4,7 @@
 #ifndef FABRIC_VIEW_H
 #define FABRIC_VIEW_H
 
+#include "account/proxies.h"
 #include "account/rate.h"
 
 #include <midge/memory.h>
@@ -36,7 +37,7 @@ struct leaf_view {
     char user[256], version[32]; /* The user and the server version of an accepted leaf node. */
     char *jwt, *issuer;          /* The user's JWT and its issuer, or NULL if there is none to show. */
     char *tags;                  /* The user's tags as a JSON array, or NULL. */
-    char proxy[64];              /* the key of the trusted proxy through which it connected */
+    char proxy[PROXY_KEY_TEXT];  /* the key of the trusted proxy through which it connected */
     int64_t started, last;       /* ns of Unix time: when it connected, and when it last sent bytes */
     uint64_t pending;            /* bytes to be sent */
     slice account;               /* the local account; valid while the fabric lives */

@@ -3,6 +3,7 @@
 #include "identity/claims_read_private.h"
 
 #include "base/container_of.h"
+#include "identity/nkey_text.h"
 
 #include <midge/quote.h>
 #include <stdalign.h>
@@ -79,6 +80,12 @@ static bool read_object(const struct codec_json_table *table, void *into, slice 
     struct codec_json_options options = {.arena = arena, .borrow = true};
     struct codec_json_error error;
     return codec_json_read(table, into, json, &options, &error);
+}
+
+slice claims_id_of(slice key, struct codec_arena *arena)
+{
+    char *room = nkey_alg_of(key) == NKEY_CLASSICAL ? NULL : codec_arena_take(arena, NKEY_ID_MAX, 1);
+    return room == NULL ? key : nkey_id(key, room);
 }
 
 /* ---- custom parsers ---- */
@@ -322,7 +329,7 @@ struct scope {
 };
 static const struct codec_json_field scope_rows[] = {
     ROW(struct scope, kind, "kind", STRING),
-    ROW(struct scope, signer.key, "key", STRING),
+    ROW(struct scope, signer.public_key, "key", STRING),
     ROW(struct scope, signer.role, "role", STRING),
     ROW_OBJECT(struct scope, signer.template, "template", &limits_table),
 };
@@ -333,7 +340,7 @@ static bool read_signer(struct walk *w, struct claim_signer *signer, struct code
 {
     struct scope scope = {.kind = SLICE_EMPTY};
     if (w->event == CODEC_JSON_STRING) {
-        signer->key = text_of(&w->value, arena);
+        signer->public_key = text_of(&w->value, arena);
         return true;
     }
     scope.signer.scoped = true;
@@ -356,8 +363,10 @@ static bool read_signers(slice value, void *member, struct codec_arena *arena)
         !alloc_items(value, CODEC_JSON_ARRAY, sizeof *a->signers, arena, &a->signers, &count))
         return false;
     while (n < count && walk_next(&w)) {
-        if (!read_signer(&w, &a->signers[n++], arena))
+        struct claim_signer *signer = &a->signers[n++];
+        if (!read_signer(&w, signer, arena))
             return false;
+        signer->key = claims_id_of(signer->public_key, arena);
     }
     a->signer_count = n;
     return true;
@@ -429,6 +438,7 @@ static const struct codec_json_field account_rows[] = {
     CODEC_JSON_FIELD_OBJECTS(struct account_claims, exports, "exports", 0, &export_table),
     ROW_OBJECT(struct account_claims, limits, "limits", &account_limits_table),
     ROW_CUSTOM(struct account_claims, signers, "signing_keys", read_signers, put_signers_error),
+    ROW(struct account_claims, strict, "strict_signing_key_usage", BOOL),
     ROW_CUSTOM(struct account_claims, revocations, "revocations", read_revocations, NULL),
     ROW_OBJECT(struct account_claims, defaults, "default_permissions", &permissions_table),
     ROW_CUSTOM(struct account_claims, mappings, "mappings", read_mappings, NULL),

@@ -23,6 +23,8 @@ enum {
     SHOWN_MAX = 100,
 };
 
+enum { PROOF_PENDING, PROOF_GOOD, PROOF_BAD }; /* The values of jwt.proof. */
+
 /* ---- errors ---- */
 
 static bool fail(char err[JWT_ERROR_MAX], const char *text)
@@ -54,6 +56,8 @@ static bool fail_json(char err[JWT_ERROR_MAX], const struct codec_json_error *er
 struct chunks {
     slice header, payload, sig;
     slice signed_v2;
+    enum nkey_alg alg; /* that the header names */
+    bool old;          /* The header names "ed25519", the algorithm of version 1 JWTs. */
 };
 
 static bool split(slice text, struct chunks *c, char err[JWT_ERROR_MAX])
@@ -98,11 +102,13 @@ static void put_base64(struct codec_out *out, slice bytes)
 /* ---- header ---- */
 
 struct header {
-    slice typ, alg;
+    slice typ, alg, crit, b64;
 };
 static const struct codec_json_field header_rows[] = {
     CODEC_JSON_FIELD(struct header, typ, "typ", CODEC_JSON_T_STRING, 0),
     CODEC_JSON_FIELD(struct header, alg, "alg", CODEC_JSON_T_STRING, 0),
+    CODEC_JSON_FIELD(struct header, crit, "crit", CODEC_JSON_T_RAW, 0),
+    CODEC_JSON_FIELD(struct header, b64, "b64", CODEC_JSON_T_RAW, 0),
 };
 static const struct codec_json_table header_table =
     CODEC_JSON_TABLE("jwt.Header", struct header, header_rows);
@@ -118,12 +124,13 @@ static bool equals_ignoring_case(slice s, const char *low)
     return i == s.len && low[i] == '\0';
 }
 
-/* Validates the header. Sets `*old` if it names "ed25519", the algorithm of version 1 JWTs. */
-static bool read_header(slice chunk, bool *old, char err[JWT_ERROR_MAX])
+/* Validates the header, and sets c->alg and c->old. */
+static bool read_header(struct chunks *c, char err[JWT_ERROR_MAX])
 {
+    const slice chunk = c->header;
     uint8_t json[HEADER_MAX], room[HEADER_MAX];
     size_t len = 0;
-    struct header h = {SLICE_EMPTY, SLICE_EMPTY};
+    struct header h = {};
     struct codec_arena arena = codec_arena_on(room, sizeof room);
     struct codec_json_options options = {.arena = &arena, .borrow = true};
     struct codec_json_error error;
@@ -136,8 +143,16 @@ static bool read_header(slice chunk, bool *old, char err[JWT_ERROR_MAX])
         return fail_json(err, &error, text);
     if (!equals_ignoring_case(h.typ, "jwt"))
         return fail_with(err, "not supported type ", h.typ, "");
-    *old = equals_ignoring_case(h.alg, "ed25519");
-    return *old || equals_ignoring_case(h.alg, "ed25519-nkey") ||
+    if (h.crit.len > 0)
+        return fail(err, "jwt: critical header parameter \"crit\" is not supported");
+    if (h.b64.len > 0 && !slice_eq_str(h.b64, "true"))
+        return fail(err, "jwt: unencoded payload option \"b64\" is not supported");
+    for (c->alg = NKEY_ML_DSA_87; c->alg != NKEY_CLASSICAL; c->alg--) {
+        if (slice_eq_str(h.alg, nkey_alg_name(c->alg)))
+            return nkey_unsupported(c->alg) == NULL || fail(err, nkey_unsupported(c->alg));
+    }
+    c->old = equals_ignoring_case(h.alg, "ed25519");
+    return c->old || equals_ignoring_case(h.alg, "ed25519-nkey") ||
            fail_with(err, "unexpected ", h.alg, " algorithm");
 }
 
@@ -152,7 +167,7 @@ struct payload {
     slice nats;
 };
 struct inner {
-    slice type;
+    slice type, public_key;
     int64_t version;
     struct codec_json_strings tags;
 };
@@ -176,6 +191,7 @@ static const struct codec_json_table payload_table =
     CODEC_JSON_TABLE("jwt.ClaimsData", struct payload, payload_rows);
 static const struct codec_json_field inner_rows[] = {
     ROW(struct inner, type, "type", STRING),
+    ROW(struct inner, public_key, "public_key", STRING),
     ROW(struct inner, version, "version", INT),
     ROW(struct inner, tags, "tags", STRINGS),
 };
@@ -289,6 +305,8 @@ static bool read_claims(struct jwt *t, slice text, bool generic, struct codec_ar
     t->issuer = p.iss;
     t->name = p.name;
     t->subject = p.sub;
+    t->key = in.public_key.len > 0 ? in.public_key : p.sub;
+    t->key_id = claims_id_of(t->key, arena);
     t->expires = p.exp;
     t->issued = p.iat;
     t->not_before = p.nbf;
@@ -325,7 +343,8 @@ static struct jwt *try_read(const struct chunks *c, bool generic, size_t room, s
                             char err[JWT_ERROR_MAX])
 {
     size_t payload = decoded_max(c->payload), len = 0;
-    struct jwt *t = malloc(arena_at(payload) + room + c->header.len + c->sig.len);
+    const slice unverified = c->alg == NKEY_CLASSICAL ? SLICE_EMPTY : c->signed_v2;
+    struct jwt *t = malloc(arena_at(payload) + room + c->header.len + c->sig.len + unverified.len);
     *need = 0;
     if (t == NULL) {
         fail(err, "out of memory");
@@ -340,6 +359,8 @@ static struct jwt *try_read(const struct chunks *c, bool generic, size_t room, s
     t->header = bytes_keep(&parts, c->header);
     t->json = slice_make(json, len);
     t->signature = bytes_keep(&parts, c->sig);
+    t->signed_part = bytes_keep(&parts, unverified);
+    t->algorithms = 1u << c->alg | (c->old ? JWT_OLD_HEADER : 0);
     if (!codec_arena_ok(&arena) || ok)
         *need = arena.used;
     if (ok && codec_arena_ok(&arena))
@@ -400,31 +421,102 @@ static bool check_issuer(const struct jwt *t, char err[JWT_ERROR_MAX])
     return false;
 }
 
-static bool check_signer(const struct jwt *t, const struct chunks *c, bool generic, bool old,
-                         char err[JWT_ERROR_MAX])
+/* The signature's text must be its only encoding, so that nobody can make a JWT with another hash from it. */
+static bool verify_ml_dsa(const struct jwt *t, slice public_key)
 {
-    bool whole = generic ? !old : t->version > 1 && t->kind != JWT_GENERIC;
-    return check_signature(t, c, whole, err) && check_issuer(t, err);
+    uint8_t sig[NKEY_SIG_MAX + 3], text[NKEY_SIG_TEXT_MAX];
+    size_t len = 0, at;
+    if (t->signature.len > NKEY_SIG_TEXT_MAX ||
+        !codec_base64_decode(t->signature, CODEC_BASE64_URL_RAW, sig, &len, &at))
+        return false;
+    codec_base64_encode(slice_make(sig, len), CODEC_BASE64_URL_RAW, text);
+    return slice_eq(t->signature, slice_make(text, codec_base64_size(len, CODEC_BASE64_URL_RAW))) &&
+           nkey_verify_as(public_key, NKEY_FOR_JWT, t->signed_part, slice_make(sig, len));
 }
 
-/* Parses a JWT. With `known`, its signature and issuer were verified earlier and are not checked again. */
+bool jwt_is_signed_by(const struct jwt *t, slice public_key)
+{
+    char id[NKEY_ID_MAX];
+    _Atomic int *proof = &((struct jwt *)(uintptr_t)t)->proof; /* only the cache is written */
+    if (!slice_eq(nkey_id(public_key, id), t->issuer))
+        return false;
+    if (atomic_load(proof) == PROOF_PENDING && public_key.len > NKEY_ID_MAX)
+        atomic_store(proof, verify_ml_dsa(t, public_key) ? PROOF_GOOD : PROOF_BAD);
+    return atomic_load(proof) == PROOF_GOOD;
+}
+
+const struct claim_signer *jwt_signer(const struct jwt *account, slice id)
+{
+    const struct claim_signer *found = NULL;
+    for (size_t i = 0; i < account->account.signer_count; i++) {
+        const struct claim_signer *s = &account->account.signers[i];
+        if (slice_eq(s->key, id) && (found == NULL || s->scoped))
+            found = s;
+    }
+    return found;
+}
+
+/* Returns whether the JWT gives any authority to a post-quantum key. */
+static bool has_post_quantum_keys(const struct jwt *t)
+{
+    bool has = nkey_alg_of(t->key) != NKEY_CLASSICAL;
+    for (size_t i = 0; t->kind == JWT_ACCOUNT && i < t->account.signer_count; i++)
+        has |= nkey_alg_of(t->account.signers[i].key) != NKEY_CLASSICAL;
+    for (size_t i = 0; t->kind == JWT_OPERATOR && i < t->operator.signing_keys.count; i++)
+        has |= nkey_alg_of(t->operator.signing_keys.items[i]) != NKEY_CLASSICAL;
+    return has;
+}
+
+/* Checks `public_key` against the subject. Only an account may replace its key, and only by an ML-DSA key. */
+static bool check_keys(const struct jwt *t, char err[JWT_ERROR_MAX])
+{
+    static const enum codec_nkey_kind owners[] = {[JWT_OPERATOR] = CODEC_NKEY_OPERATOR,
+                                                  [JWT_ACCOUNT] = CODEC_NKEY_ACCOUNT,
+                                                  [JWT_USER] = CODEC_NKEY_USER};
+    if (t->kind < JWT_OPERATOR || t->kind > JWT_USER)
+        return true;
+    const bool is_long = nkey_alg_of(t->key) != NKEY_CLASSICAL;
+    if (is_long && !nkey_is_key(t->key, owners[t->kind]))
+        return fail(err, "post-quantum subject requires public_key");
+    if (!slice_eq(t->key_id, t->subject) && !(is_long && t->kind == JWT_ACCOUNT))
+        return fail(err, "public_key does not match subject ID");
+    return nkey_alg_of(t->issuer) != NKEY_CLASSICAL || !has_post_quantum_keys(t) ||
+           fail(err,
+                "jwt: token algorithm does not match key: classical issuer cannot sign post-quantum keys");
+}
+
+static bool check_signer(const struct jwt *t, const struct chunks *c, bool generic, char err[JWT_ERROR_MAX])
+{
+    bool whole = generic ? !c->old : t->version > 1 && t->kind != JWT_GENERIC;
+    if (nkey_alg_of(t->issuer) != c->alg)
+        return fail(err, "jwt: token algorithm does not match key");
+    if (c->alg == NKEY_CLASSICAL)
+        return check_signature(t, c, whole, err) && check_issuer(t, err) && check_keys(t, err);
+    if (t->version < VERSION)
+        return fail(err, "post-quantum JWT requires version 2");
+    return check_issuer(t, err) && check_keys(t, err) &&
+           (t->kind != JWT_OPERATOR || jwt_is_signed_by(t, t->key) ||
+            fail(err, "claim failed V2 signature verification"));
+}
+
+/* Parses a JWT. With `known`, check_signer has accepted it earlier. */
 static struct jwt *read_token(slice text, bool generic, bool known, char err[JWT_ERROR_MAX])
 {
-    struct chunks c;
-    bool old = false;
+    struct chunks c = {};
     if (text.len > JWT_MAX) {
         snprintf(err, JWT_ERROR_MAX, "token size %zu exceeds maximum of %d bytes: token too large", text.len,
                  JWT_MAX);
         return NULL;
     }
-    if (!split(text, &c, err) || !read_header(c.header, &old, err))
+    if (!split(text, &c, err) || !read_header(&c, err))
         return NULL;
     struct jwt *t = read_block(&c, generic, err);
     if (t == NULL)
         return NULL;
     atomic_init(&t->refs, 1);
     atomic_init(&t->activations, NULL);
-    if ((!known && !check_signer(t, &c, generic, old, err)) ||
+    atomic_init(&t->proof, c.alg == NKEY_CLASSICAL ? PROOF_GOOD : PROOF_PENDING);
+    if ((!known && !check_signer(t, &c, generic, err)) ||
         EVP_Digest(text.ptr, text.len, t->hash, NULL, EVP_sha256(), NULL) != 1) {
         free(t);
         return NULL;
@@ -466,17 +558,16 @@ void jwt_write_text(struct codec_out *out, const struct jwt *t)
 
 struct jwt *jwt_of_bootstrap(slice operator_key, slice account)
 {
-    char json[512], err[JWT_ERROR_MAX];
+    char json[512], id[NKEY_ID_MAX], err[JWT_ERROR_MAX];
     uint8_t text[1024];
-    int n = snprintf(
-        json, sizeof json,
-        "{\"iss\":\"%.*s\",\"sub\":\"%.*s\",\"nats\":{\"type\":\"account\",\"version\":2,\"signing_keys\":"
-        "[\"%.*s\"],\"limits\":{\"subs\":-1,\"data\":-1,\"payload\":-1,\"conn\":-1,\"leaf\":-1,"
-        "\"imports\":-1,\"exports\":-1,\"wildcards\":true}}}",
-        (int)operator_key.len, (const char *)operator_key.ptr, (int)account.len, (const char *)account.ptr,
-        (int)account.len, (const char *)account.ptr);
-    if (!codec_nkey_is(operator_key, CODEC_NKEY_OPERATOR) || !codec_nkey_is(account, CODEC_NKEY_ACCOUNT) ||
-        n < 0 || (size_t)n >= sizeof json)
+    const slice issuer = nkey_id(operator_key, id);
+    int n = snprintf(json, sizeof json,
+                     "{\"iss\":\"%.*s\",\"sub\":\"%.*s\",\"nats\":{\"type\":\"account\",\"version\":2,"
+                     "\"limits\":{\"subs\":-1,\"data\":-1,\"payload\":-1,\"conn\":-1,\"leaf\":-1,"
+                     "\"imports\":-1,\"exports\":-1,\"wildcards\":true}}}",
+                     (int)issuer.len, (const char *)issuer.ptr, (int)account.len, (const char *)account.ptr);
+    if (!codec_nkey_is(issuer, CODEC_NKEY_OPERATOR) || !codec_nkey_is(account, CODEC_NKEY_ACCOUNT) || n < 0 ||
+        (size_t)n >= sizeof json)
         return NULL;
     struct codec_out out = codec_out_on(text, sizeof text);
     put_base64(&out, slice_make(json, (size_t)n));
@@ -486,6 +577,8 @@ struct jwt *jwt_of_bootstrap(slice operator_key, slice account)
         return NULL;
     atomic_init(&t->refs, 1);
     atomic_init(&t->activations, NULL);
+    atomic_init(&t->proof, PROOF_GOOD);
+    t->algorithms = 0;
     return t;
 }
 
@@ -697,30 +790,42 @@ static bool make_id(slice claims, char id[ID_TEXT])
 bool jwt_write(struct codec_out *out, const struct jwt_head *head, slice nats, enum codec_nkey_kind kind,
                const uint8_t seed[CODEC_NKEY_KEY])
 {
-    uint8_t key[CODEC_NKEY_KEY], sig[NKEY_SIG];
-    char issuer[CODEC_NKEY_PUBLIC], id[ID_TEXT];
+    struct nkey_seed whole = {.kind = kind, .alg = NKEY_CLASSICAL};
+    memcpy(whole.secret, seed, sizeof whole.secret);
+    const bool ok = jwt_write_as(out, head, nats, &whole);
+    explicit_bzero(&whole, sizeof whole);
+    return ok;
+}
+
+bool jwt_write_as(struct codec_out *out, const struct jwt_head *head, slice nats,
+                  const struct nkey_seed *seed)
+{
+    uint8_t sig_room[NKEY_SIG_MAX];
+    char key[NKEY_TEXT_MAX], issuer[NKEY_ID_MAX], id[ID_TEXT], header[48];
     size_t room = 6 * (head->audience.len + head->name.len + head->subject.len) + nats.len + 1024;
-    uint8_t *json = malloc(room);
-    if (json == NULL || !nkey_public_of_seed(seed, key)) {
-        free(json);
+    const slice iss = nkey_id(nkey_public_text(seed, key), issuer);
+    uint8_t *json = iss.len == 0 ? NULL : malloc(room);
+    if (json == NULL)
         return false;
-    }
-    codec_nkey_encode_public(kind, key, issuer);
-    slice iss = slice_make(issuer, sizeof issuer);
     struct codec_out claims = codec_out_on(json, room);
     put_claims(&claims, head, iss, SLICE_EMPTY, SLICE_EMPTY);
     bool ok = codec_out_ok(&claims) && make_id(codec_out_slice(&claims), id);
     claims.len = 0;
     put_claims(&claims, head, iss, slice_make(id, sizeof id), nats);
     size_t from = out->len;
-    codec_out_put(out, SLICE_LIT("eyJ0eXAiOiJKV1QiLCJhbGciOiJlZDI1NTE5LW5rZXkifQ."));
+    snprintf(header, sizeof header, "{\"typ\":\"JWT\",\"alg\":\"%s\"}",
+             seed->alg == NKEY_CLASSICAL ? "ed25519-nkey" : nkey_alg_name(seed->alg));
+    put_base64(out, slice_str(header));
+    codec_out_byte(out, '.');
     if (ok && codec_out_ok(&claims))
         put_base64(out, codec_out_slice(&claims));
-    ok = ok && codec_out_ok(&claims) && codec_out_ok(out) &&
-         nkey_sign(seed, slice_make(out->ptr + from, out->len - from), sig);
+    const slice sig =
+        ok && codec_out_ok(&claims) && codec_out_ok(out)
+            ? nkey_sign_as(seed, NKEY_FOR_JWT, slice_make(out->ptr + from, out->len - from), sig_room)
+            : SLICE_EMPTY;
     free(json);
     codec_out_byte(out, '.');
-    if (ok)
-        put_base64(out, slice_make(sig, sizeof sig));
-    return ok;
+    if (sig.len > 0)
+        put_base64(out, sig);
+    return sig.len > 0;
 }

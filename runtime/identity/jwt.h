@@ -4,6 +4,10 @@
  * parses the claims. It does not check that the issuer is trusted (trust.h), the validity period
  * (jwt_time_fault) or the consistency of the claims (check.h).
  *
+ * An ML-DSA issuer is only a hash of its key, so jwt_read cannot verify such a JWT unless an operator has
+ * signed it for itself. Code that relies on an issuer must therefore call jwt_is_signed_by, as trust.h does,
+ * and never just compare `issuer`.
+ *
  * A token is immutable and reference-counted, and any thread may use it. A function that creates one gives
  * the caller one reference. Reading takes at least 0.06 ms, so do it in a background job except at startup
  * and in tests.
@@ -17,7 +21,7 @@
 #define IDENTITY_JWT_H
 
 #include "identity/claims.h"
-#include <midge/nkeys.h>
+#include "identity/nkey_text.h"
 #include <stdatomic.h>
 
 enum {
@@ -37,14 +41,22 @@ enum jwt_kind {
     JWT_RESPONSE,
 };
 
+/* A set of algorithms has the bit 1 << alg for each enum nkey_alg, and this one for the header "ed25519". */
+enum { JWT_OLD_HEADER = 1 << NKEY_ALGS };
+
 struct jwt {
+    _Atomic int proof;                           /* private */
+    slice signed_part;                           /* private */
     _Atomic int64_t refs;                        /* private */
     struct jwt_activations *_Atomic activations; /* private */
     enum jwt_kind kind;
     int version;
     uint8_t hash[JWT_HASH];        /* SHA-256 of the text */
     slice header, json, signature; /* the parts of the text, of which `json` is decoded; empty if unsigned */
+    unsigned algorithms;           /* the set that its header and signature need */
     slice audience, id, issuer, name, subject;
+    /* The subject's public key, and its ID. An account may have replaced the key that `subject` names. */
+    slice key, key_id;
     int64_t expires, issued, not_before; /* Unix seconds; 0: absent */
     struct codec_json_strings tags;
     union {
@@ -65,8 +77,13 @@ struct jwt *jwt_read_kind(slice text, enum jwt_kind kind, char err[JWT_ERROR_MAX
 /* Like jwt_read, but leaves the claims generic whatever the kind, for code that only stores JWTs. */
 struct jwt *jwt_read_generic(slice text, char err[JWT_ERROR_MAX]);
 
+/* Returns whether this public key has signed the JWT. The first call for an ML-DSA signature verifies it. */
+bool jwt_is_signed_by(const struct jwt *t, slice public_key);
+/* Returns the account's signing key with this ID, or NULL. Of two entries for one key, a scope counts. */
+const struct claim_signer *jwt_signer(const struct jwt *account, slice id);
+
 /* Creates unsigned account claims without limits, which stand in for the system account until its JWT is
- * available. The account's key may sign users. Returns NULL for an invalid key or on allocation failure. */
+ * available. Returns NULL for an invalid key or on allocation failure. */
 struct jwt *jwt_of_bootstrap(slice operator_key, slice account);
 
 /* Appends the text of a JWT that was read. */
@@ -119,5 +136,8 @@ struct jwt_head {
  * object. Returns false if allocation or signing fails. The caller must also check codec_out_ok(out). */
 bool jwt_write(struct codec_out *out, const struct jwt_head *head, slice nats, enum codec_nkey_kind kind,
                const uint8_t seed[CODEC_NKEY_KEY]);
+/* Does the same with a seed of any algorithm. */
+bool jwt_write_as(struct codec_out *out, const struct jwt_head *head, slice nats,
+                  const struct nkey_seed *seed);
 
 #endif

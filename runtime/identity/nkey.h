@@ -1,16 +1,21 @@
-/* nkey.h: Ed25519 signatures with the raw NKeys that midge/nkeys.h decodes (docs/spec/accounts-auth.md,
- * section 1.4).
+/* nkey.h: signatures with NKeys (docs/spec/accounts-auth.md, sections 1.4 and 1.7). The first three functions
+ * take the raw Ed25519 keys that midge/nkeys.h decodes, and the others also ML-DSA keys.
  *
- * The functions are pure and may run on any thread. A verification takes 0.06 ms, so more than a few in a
- * row belong in a background job. */
+ * The functions may run on any thread. A verification takes 0.06 ms with Ed25519 and several times as long
+ * with ML-DSA, so more than a few in a row belong in a background job. */
 #ifndef IDENTITY_NKEY_H
 #define IDENTITY_NKEY_H
 
-#include <midge/nkeys.h>
+#include "identity/nkey_text.h"
 
 enum {
-    NKEY_SIG = 64, /* bytes of a signature */
+    NKEY_SIG = 64,       /* bytes of an Ed25519 signature */
+    NKEY_SIG_MAX = 4627, /* bytes of any signature */
+    NKEY_SIG_TEXT_MAX = (NKEY_SIG_MAX + 2) / 3 * 4,
 };
+
+/* An ML-DSA signature is valid only for the purpose that its signer has named. Ed25519 ignores it. */
+enum nkey_purpose { NKEY_FOR_JWT, NKEY_FOR_CLIENT, NKEY_FOR_LEAF, NKEY_FOR_PROXY, NKEY_FOR_SEALING };
 
 /* Derives the public key from a seed. Returns false if OpenSSL fails. */
 bool nkey_public_of_seed(const uint8_t seed[CODEC_NKEY_KEY], uint8_t key[CODEC_NKEY_KEY]);
@@ -19,5 +24,14 @@ bool nkey_public_of_seed(const uint8_t seed[CODEC_NKEY_KEY], uint8_t key[CODEC_N
 bool nkey_sign(const uint8_t seed[CODEC_NKEY_KEY], slice message, uint8_t sig[NKEY_SIG]);
 /* Returns whether `sig` is a valid signature of `message` by the public key `key`. */
 bool nkey_verify(const uint8_t key[CODEC_NKEY_KEY], slice message, const uint8_t sig[NKEY_SIG]);
+
+/* Returns NULL if OpenSSL has the algorithm, and otherwise a static text that says what is needed. */
+const char *nkey_unsupported(enum nkey_alg);
+/* These write the public key or the signature to `room` and return it. It is empty if OpenSSL fails. */
+slice nkey_public_text(const struct nkey_seed *, char room[NKEY_TEXT_MAX]);
+slice nkey_sign_as(const struct nkey_seed *, enum nkey_purpose, slice message, uint8_t room[NKEY_SIG_MAX]);
+/* These return whether `sig` is a valid signature of `message` by the key, or the key with this text. */
+bool nkey_verify_raw(const struct nkey_public *, enum nkey_purpose, slice message, slice sig);
+bool nkey_verify_as(slice public_key, enum nkey_purpose, slice message, slice sig);
 
 #endif

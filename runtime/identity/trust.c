@@ -6,15 +6,18 @@
 #include <stdlib.h>
 
 struct trusted_key {
-    char text[CODEC_NKEY_PUBLIC];
+    char *text;
+    char id[NKEY_ID_MAX + 1];
     bool strict;
+    int64_t not_before, expires; /* of its operator */
 };
 
 struct trust {
     _Atomic int64_t refs;
     struct trusted_key *keys;
     size_t key_count;
-    char (*pinned)[CODEC_NKEY_PUBLIC];
+    unsigned refused;
+    char (*pinned)[NKEY_ID_MAX + 1];
     size_t pinned_count;
     bool has_pinned_list;
     _Atomic uint64_t refusals;
@@ -22,17 +25,27 @@ struct trust {
     char *sentinel_text;
 };
 
-static void add_key(struct trust *t, slice key, bool strict)
+/* `o` is the key's operator, or NULL. The identity key of a strict operator is left out even if it lists
+ * itself as a signing key, because it may not sign accounts. */
+static void add_key(struct trust *t, slice key, const struct jwt *o)
 {
-    if (key.len != CODEC_NKEY_PUBLIC)
-        return; /* A key of another length cannot verify any JWT. */
-    memcpy(t->keys[t->key_count].text, key.ptr, key.len);
-    t->keys[t->key_count++].strict = strict;
+    char room[NKEY_ID_MAX];
+    const slice id = nkey_id(key, room);
+    const bool strict = o != NULL && o->operator.strict;
+    if (!nkey_is_id(id, CODEC_NKEY_OPERATOR) || (strict && slice_eq(id, o->subject)))
+        return;
+    struct trusted_key *k = &t->keys[t->key_count++];
+    *k = (struct trusted_key){.text = must_calloc(1, key.len + 1),
+                              .strict = strict,
+                              .not_before = o != NULL ? o->not_before : 0,
+                              .expires = o != NULL ? o->expires : 0};
+    memcpy(k->text, key.ptr, key.len);
+    memcpy(k->id, id.ptr, id.len);
 }
 
 static void add_pinned(struct trust *t, slice account)
 {
-    if (account.len == CODEC_NKEY_PUBLIC)
+    if (nkey_is_id(account, CODEC_NKEY_ACCOUNT))
         memcpy(t->pinned[t->pinned_count++], account.ptr, account.len);
 }
 
@@ -44,14 +57,11 @@ static size_t count_keys(const struct trust_config *cfg)
     return n;
 }
 
-/* Adds the operator's keys. The identity key of a strict operator is left out, because it may not sign
- * accounts. */
 static void add_operator(struct trust *t, const struct jwt *o)
 {
-    if (!o->operator.strict)
-        add_key(t, o->subject, false);
+    add_key(t, o->key, o);
     for (size_t i = 0; i < o->operator.signing_keys.count; i++)
-        add_key(t, o->operator.signing_keys.items[i], o->operator.strict);
+        add_key(t, o->operator.signing_keys.items[i], o);
 }
 
 struct trust *trust_new(const struct trust_config *cfg, char err[JWT_ERROR_MAX])
@@ -68,7 +78,8 @@ struct trust *trust_new(const struct trust_config *cfg, char err[JWT_ERROR_MAX])
     for (size_t i = 0; i < cfg->operator_count; i++)
         add_operator(t, cfg->operators[i]);
     for (size_t i = 0; i < cfg->key_count; i++)
-        add_key(t, cfg->keys[i], false);
+        add_key(t, cfg->keys[i], NULL);
+    t->refused = cfg->refused;
     for (size_t i = 0; i < cfg->pinned_count; i++)
         add_pinned(t, cfg->pinned[i]);
     t->has_pinned_list = cfg->pinned != NULL;
@@ -95,35 +106,62 @@ void trust_unref(struct trust *t)
         return;
     jwt_unref(t->sentinel);
     free(t->sentinel_text);
+    for (size_t i = 0; i < t->key_count; i++)
+        free(t->keys[i].text);
     free(t->keys);
     free(t->pinned);
     free(t);
 }
 
-static const struct trusted_key *find(const struct trust *t, slice key)
+/* Two operators may share a key, so all entries are looked at. `now` is NULL if their times do not count. */
+static bool vouches(const struct trust *t, const struct jwt *j, const int64_t *now)
 {
-    for (size_t i = 0; key.len == CODEC_NKEY_PUBLIC && i < t->key_count; i++) {
-        if (memcmp(t->keys[i].text, key.ptr, key.len) == 0)
-            return &t->keys[i];
+    for (size_t i = 0; (j->algorithms & t->refused) == 0 && i < t->key_count; i++) {
+        const struct trusted_key *k = &t->keys[i];
+        if (slice_eq_str(j->issuer, k->id) &&
+            (now == NULL || (k->not_before <= *now && (k->expires <= 0 || *now < k->expires))))
+            return jwt_is_signed_by(j, slice_str(k->text));
     }
-    return NULL;
+    return false;
 }
 
-bool trust_has(const struct trust *t, slice key)
+bool trust_vouches(const struct trust *t, const struct jwt *signed_jwt)
 {
-    return find(t, key) != NULL;
+    return vouches(t, signed_jwt, NULL);
 }
 
-bool trust_is_strict(const struct trust *t, slice key)
+bool trust_vouches_now(const struct trust *t, const struct jwt *signed_jwt, int64_t now)
 {
-    const struct trusted_key *k = find(t, key);
-    return k != NULL && k->strict;
+    return vouches(t, signed_jwt, &now);
+}
+
+static bool is_strict(const struct trust *t, const struct jwt *account)
+{
+    bool strict = account->account.strict;
+    for (size_t i = 0; i < t->key_count; i++)
+        strict |= t->keys[i].strict && slice_eq_str(account->issuer, t->keys[i].id);
+    return strict;
+}
+
+bool trust_account_has(const struct trust *t, const struct jwt *account, slice id,
+                       const struct claim_signer **signer)
+{
+    *signer = jwt_signer(account, id);
+    return slice_eq(id, account->key_id) ? !is_strict(t, account) : *signer != NULL;
+}
+
+bool trust_account_signed(const struct trust *t, const struct jwt *account, const struct jwt *child,
+                          const struct claim_signer **signer)
+{
+    return trust_account_has(t, account, child->issuer, signer) && (child->algorithms & t->refused) == 0 &&
+           (*signer == NULL || !(*signer)->scoped || child->kind == JWT_USER) &&
+           jwt_is_signed_by(child, *signer != NULL ? (*signer)->public_key : account->key);
 }
 
 bool trust_admits(const struct trust *t, slice account)
 {
-    for (size_t i = 0; account.len == CODEC_NKEY_PUBLIC && i < t->pinned_count; i++) {
-        if (memcmp(t->pinned[i], account.ptr, account.len) == 0)
+    for (size_t i = 0; i < t->pinned_count; i++) {
+        if (slice_eq_str(account, t->pinned[i]))
             return true;
     }
     return !t->has_pinned_list;
@@ -152,7 +190,7 @@ slice trust_sentinel_text(const struct trust *t)
 const char *trust_account_fault(const struct trust *t, const struct jwt *account, int64_t now)
 {
     struct check c = {0};
-    if (!trust_has(t, account->issuer))
+    if (!trust_vouches(t, account))
         return "it is not signed by a trusted operator";
     check_jwt(&c, account);
     if (c.blocking > 0)

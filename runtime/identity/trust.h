@@ -16,6 +16,7 @@ struct trust_config {
     size_t pinned_count;
     slice system_account; /* is allowed even if `pinned` omits it */
     slice sentinel;       /* the user JWT for clients that present none; empty: they are refused */
+    unsigned refused;     /* the set of algorithms (jwt.h) that no JWT may use */
 };
 
 struct trust;
@@ -26,11 +27,20 @@ struct trust *trust_new(const struct trust_config *cfg, char err[JWT_ERROR_MAX])
 struct trust *trust_ref(struct trust *t);
 void trust_unref(struct trust *t); /* the last reference frees it; NULL is allowed */
 
-/* Returns whether `key` may sign account JWTs. */
-bool trust_has(const struct trust *t, slice key);
-/* Returns whether `key` belongs to an operator with strict signing key usage. Users of the accounts that
- * it signs must be issued by a signing key of the account. */
-bool trust_is_strict(const struct trust *t, slice key);
+/* Returns whether a key that may sign account JWTs has signed this one. Its operator may have expired. */
+bool trust_vouches(const struct trust *t, const struct jwt *signed_jwt);
+/* Like trust_vouches, but the key's operator must also be valid at `now`. An expired operator's accounts and
+ * connections go on, but it admits nothing new. */
+bool trust_vouches_now(const struct trust *t, const struct jwt *signed_jwt, int64_t now);
+
+/* Returns whether the key with this ID may sign users of the account. Sets *signer to its entry among the
+ * signing keys, or to NULL. If the account or its operator is strict, the account's own key may not sign. */
+bool trust_account_has(const struct trust *t, const struct jwt *account, slice id,
+                       const struct claim_signer **signer);
+/* Returns whether a key of the account has signed `child` and may do so: a scoped key signs only users. Sets
+ * *signer in the same way. */
+bool trust_account_signed(const struct trust *t, const struct jwt *account, const struct jwt *child,
+                          const struct claim_signer **signer);
 /* Returns whether `account` is pinned, or there is no such list. */
 bool trust_admits(const struct trust *t, slice account);
 /* Returns the sentinel, borrowed from `t`, or NULL if there is none. */

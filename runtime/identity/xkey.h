@@ -1,7 +1,8 @@
-/* xkey.h: encrypts and decrypts messages with XKeys, the Curve25519 NKeys (docs/spec/accounts-auth.md,
- * section 2). `own` is the raw private key and `peer` the other side's encoded public key.
+/* xkey.h: encrypts and decrypts messages with XKeys, the X25519 and X-Wing NKeys (docs/spec/accounts-auth.md,
+ * section 2). `peer` is the other side's encoded public key, and `own` the secret of a seed of that
+ * algorithm.
  *
- * The functions are pure; the caller supplies the random nonce. A call takes 0.1 ms, so run it in a
+ * For X25519 the caller supplies the random nonce. A call takes 0.1 ms, or 1 ms with X-Wing, so run it in a
  * background job. Both return NULL on success, or a static error text in the Go library's wording. */
 #ifndef IDENTITY_XKEY_H
 #define IDENTITY_XKEY_H
@@ -11,7 +12,12 @@
 
 enum { XKEY_NONCE = 24, XKEY_MORE = 4 + XKEY_NONCE + 16 }; /* bytes that sealing adds */
 
-/* Encrypts `plain` for `peer` and writes plain.len + XKEY_MORE bytes to `to`. */
+enum { XKEY_X_WING_MORE = 3560 }; /* The bytes that sealing adds with an X-Wing key. */
+#define XKEY_X_WING_VERSION "xkv2"
+
+/* Returns the bytes that sealing for this peer adds. */
+size_t xkey_overhead(slice peer);
+/* Encrypts `plain` for `peer` and writes plain.len + xkey_overhead(peer) bytes to `to`. */
 const char *xkey_seal(const uint8_t own[CODEC_NKEY_KEY], slice peer, const uint8_t nonce[XKEY_NONCE],
                       slice plain, uint8_t *to);
 /* Decrypts a message from `peer` into `to`, which has room for sealed.len bytes, and sets `*len`. */

@@ -138,14 +138,6 @@ int net_listener_open_host(struct net_listener *s, struct env *env, const char *
     return err < 0 ? err : net_addr_port(&bound);
 }
 
-void net_listener_rest(struct net_listener *s)
-{
-    if (s->socket == NULL)
-        return;
-    net_disarm(&s->group->loops[0], &s->wake);
-    env_listener_pause(s->socket, true);
-}
-
 bool net_listener_close(struct net_listener *s)
 {
     if (s->socket == NULL)

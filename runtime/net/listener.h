@@ -39,8 +39,6 @@ int net_listener_open(struct net_listener *s, const struct env_addr *addr, struc
 /* [first loop] Looks `host` up, and listens there. Returns the port, which the system chooses for 0, or
  * -errno. */
 int net_listener_open_host(struct net_listener *s, struct env *env, const char *host, uint16_t port);
-/* [first loop] Take no more: who connects waits in the kernel's queue until it is closed. */
-void net_listener_rest(struct net_listener *s);
 /* [first loop] Accepts the connections that wait now. */
 void net_listener_accept_waiting(struct net_listener *s);
 /* [first loop] Stop listening. Connections on their way to a loop are still handed over. false: it was

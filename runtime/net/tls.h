@@ -45,6 +45,7 @@ struct net_tls_config {
     size_t pair_count;
     const char *ca_file;      /* PEM; NULL: the system's authorities */
     bool verify;              /* demand a client certificate: tls_verify.h */
+    bool verify_optional;     /* Ask for a client certificate, and verify it if the client has one. */
     bool dials;               /* it connects, too: servers must show a certificate that bears their name */
     bool insecure;            /* ... or any */
     int min_version;          /* 0: TLS 1.2; 12 or 13 */

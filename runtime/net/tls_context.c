@@ -220,8 +220,9 @@ static bool configure(struct net_tls_context *ctx, const struct net_tls_config *
     /* Clients resume their sessions with tickets. Without a session ID context, OpenSSL refuses to resume a
      * session that required a client certificate. */
     static const unsigned char sessions[] = "midge";
+    const bool asks = c->verify || c->verify_optional;
     if (SSL_CTX_set_session_id_context(ssl, sessions, sizeof sessions - 1) != 1 ||
-        (c->verify && !tls_ticket_check_expiry(ctx))) {
+        (asks && !tls_ticket_check_expiry(ctx))) {
         net_tls_last_error(err, size, "out of memory");
         return false;
     }
@@ -237,10 +238,10 @@ static bool configure(struct net_tls_context *ctx, const struct net_tls_config *
             return false;
         SSL_CTX_set_cert_cb(ssl, select_certificate, ctx);
     }
-    if ((c->verify || c->dials) && !net_tls_trust(ctx, c->ca_file))
+    if ((asks || c->dials) && !net_tls_trust(ctx, c->ca_file))
         return fail(err, size, "loading CA file", c->ca_file != NULL ? c->ca_file : "of the system");
-    if (c->verify)
-        SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+    if (asks)
+        SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER | (c->verify ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0), NULL);
     ctx->insecure = c->insecure;
     ctx->rate_limit = c->rate_limit;
     tls_staple_use(ctx);

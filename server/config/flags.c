@@ -6,6 +6,7 @@
 #include <midge/memory.h>
 #include <midge/quote.h>
 #include <stdlib.h>
+#include <strings.h>
 
 /* ---- the table --------------------------------------------------------------------------------------------
  */
@@ -38,6 +39,7 @@ static const struct flag_name {
     {"c", FLAG_CONFIG, TEXT},
     {"config", FLAG_CONFIG, TEXT},
     {"t", FLAG_CHECK, BOOLEAN},
+    {"test_reload", FLAG_TEST_RELOAD, TEXT},
     {"advice", FLAG_ADVICE, BOOLEAN},
     {"sl", FLAG_SIGNAL, TEXT},
     {"signal", FLAG_SIGNAL, TEXT},
@@ -190,8 +192,11 @@ static slice quoted(struct arena *arena, slice s)
 static bool set_bool(const struct flag_name *f, const slice *value, struct flags *out, struct arena *arena,
                      slice *error)
 {
-    bool on = true;
-    if (value != NULL && !parse_bool(*value, &on)) {
+    const bool is_optional = f->id == FLAG_TLS_VERIFY && value != NULL && value->len == strlen("optional") &&
+                             strncasecmp((const char *)value->ptr, "optional", value->len) == 0;
+    bool on = !is_optional;
+    out->values[f->id].text = is_optional ? *value : SLICE_EMPTY;
+    if (value != NULL && !is_optional && !parse_bool(*value, &on)) {
         slice q = quoted(arena, *value);
         *error = arena_printf(arena, "invalid boolean value %.*s for -%s: parse error", S(q), f->name);
         return false;
@@ -321,6 +326,10 @@ enum flags_action flags_action(const struct flags *f, struct arena *arena, slice
         return of_word;
     if (v[FLAG_SIGNAL].text.len > 0)
         return FLAGS_SIGNAL;
+    if (v[FLAG_TEST_RELOAD].text.len > 0 && !v[FLAG_CHECK].on) {
+        *error = SLICE_LIT("--test_reload can only be used together with -t");
+        return FLAGS_BAD;
+    }
     if (!v[FLAG_CHECK].on && !v[FLAG_ADVICE].on)
         return FLAGS_START;
     if (v[FLAG_CONFIG].text.len > 0)

@@ -83,6 +83,7 @@ static bool apply_tls_flags(struct opt_reader *r, const struct flags *f)
     tls->cert_count = 1;
     tls->ca_file = arena_copy(r->arena, v[FLAG_TLS_CA_CERT].text);
     tls->verify = v[FLAG_TLS_VERIFY].on;
+    tls->verify_optional = v[FLAG_TLS_VERIFY].text.len > 0;
     tls->timeout_s = r->o->tls == NULL ? 0 : r->o->tls->timeout_s;
     const char *error = NULL;
     if (cert->cert_file.len == 0)

@@ -26,7 +26,7 @@ struct cfg_source;
 struct flags;
 struct options_report;
 
-#define OPTIONS_VERSION "2.15.1" /* the release of nats-server that this server stands in for */
+#define OPTIONS_VERSION "2.15.4" /* the release of nats-server that this server stands in for */
 
 /* Names that Go gives to the account of users without one, and of the system. */
 #define OPTIONS_GLOBAL_ACCOUNT "$G"
@@ -88,11 +88,12 @@ struct opt_tls {
     struct opt_tls_cert *certs; /* cert_file and key_file, or certs; checked to load and to match */
     size_t cert_count;
     slice ca_file;
-    bool verify;         /* demand and verify a client certificate (verify_and_map implies it) */
-    bool verify_and_map; /* the certificate names the user */
-    bool known_urls;     /* of a cluster or gateway: the certificate must bear the host of a configured URL */
-    bool insecure;       /* do not verify the remote of a solicited connection */
-    double timeout_s;    /* handshake limit in seconds, 2 */
+    bool verify;          /* demand and verify a client certificate (verify_and_map implies it) */
+    bool verify_optional; /* Verify a client certificate if there is one. */
+    bool verify_and_map;  /* the certificate names the user */
+    bool known_urls;  /* of a cluster or gateway: the certificate must bear the host of a configured URL */
+    bool insecure;    /* do not verify the remote of a solicited connection */
+    double timeout_s; /* handshake limit in seconds, 2 */
     enum opt_tls_first first;
     int64_t first_delay_ns; /* 50 ms for "auto" */
     int min_version;        /* 0x0303 or 0x0304 */
@@ -291,6 +292,7 @@ struct opt_leafnodes {
     enum opt_write_timeout write_timeout;                     /* DEFAULT: the server's */
     bool user_list;                                           /* the logins are those of a list `users` */
     int64_t reconnect_ns, dial_timeout_ns, write_deadline_ns; /* 0: the defaults */
+    int64_t ping_interval_ns, ping_max;                       /* 0: as for clients */
 };
 
 /* ---- gateway ----------------------------------------------------------------------------------------------
@@ -311,6 +313,7 @@ struct opt_gateway {
     struct gateway_remote *remotes; /* clusters to connect to */
     size_t remote_count;
     bool reject_unknown;
+    int64_t ping_interval_ns, ping_max;   /* 0: as for clients */
     int64_t write_deadline_ns;            /* 0: the server's */
     enum opt_write_timeout write_timeout; /* DEFAULT: the server's */
 };
@@ -381,11 +384,11 @@ struct options {
     int64_t max_subscriptions;     /* a connection; 0: unlimited */
     int max_sub_tokens;            /* 0: unlimited */
     int32_t max_control_line;      /* 4096; below 0: as it stands in the file, and 4096 holds */
-    bool has_max_control_line;
-    int32_t max_payload;        /* 1 MiB; -1: unlimited */
-    int64_t max_pending;        /* 64 MiB */
-    int64_t max_traced_msg_len; /* 0: unlimited */
-    int64_t prof_block_rate;    /* no effect */
+    int32_t max_connect_line;      /* 0: the default; ask options_connect_line */
+    int32_t max_payload;           /* 1 MiB; -1: unlimited */
+    int64_t max_pending;           /* 64 MiB */
+    int64_t max_traced_msg_len;    /* 0: unlimited */
+    int64_t prof_block_rate;       /* no effect */
 
     /* Of failed attempts to connect to another server, every how manieth is an error in the log: of a first
      * connection (3600), and of one after it (1). Below 0 as above. */
@@ -410,6 +413,8 @@ struct options {
     const struct opt_tls *tls;
     enum opt_ocsp_mode ocsp;
     slice ocsp_url; /* of the responder, instead of that in the certificate */
+    bool has_ocsp_skew;
+    int64_t ocsp_skew_s; /* allowed_clockskew */
     struct opt_ocsp_cache ocsp_cache;
 
     /* who may connect; users and accounts are in the form that accounts_new takes */
@@ -430,6 +435,8 @@ struct options {
     slice no_auth_user;              /* name or nkey of one of users */
     slice system_account;            /* as configured; empty: $SYS is made */
     bool no_system_account;
+    struct opt_list algorithms;                           /* allowed_algorithms as written; none: all */
+    unsigned refused_algorithms;                          /* the set (identity/jwt.h) that it leaves out */
     struct opt_operator operator;                         /* or users bring tokens */
     const struct callout_config *callout;                 /* auth_callout; NULL: none */
     const struct oidc_config *oidc;                       /* account/oidc/config.h; NULL: none */

@@ -180,7 +180,7 @@ static bool set_stamp_publisher(struct opt_reader *r, void *into, const struct c
 static bool set_account_mappings(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     struct account_config *c = &((struct account_block *)into)->config;
-    opt_read_mappings(r, e->value, &c->mappings, &c->mapping_count);
+    opt_read_mappings(r, e->value, c->name, &c->mappings, &c->mapping_count);
     return true;
 }
 

@@ -129,7 +129,6 @@ static void fixed_system_account(struct compare *c)
         fixed_text(c, "SystemAccount", before, after);
 }
 
-/* Whom the server trusts is settled when it starts. */
 static slice trusted_text(struct compare *c, const struct options *o)
 {
     slice text = SLICE_LIT("[");
@@ -145,7 +144,7 @@ static bool same_operators(const struct opt_operator *a, const struct opt_operat
 {
     bool same = a->operator_count == b->operator_count;
     for (size_t i = 0; same && i < a->operator_count; i++)
-        same = memcmp(a->operators[i]->hash, b->operators[i]->hash, sizeof a->operators[i]->hash) == 0;
+        same = opt_has_operator(a, b->operators[i]);
     return same;
 }
 
@@ -184,8 +183,15 @@ static slice callout_text(const struct callout_config *a, const struct callout_c
 static void fixed_trust(struct compare *c)
 {
     const struct opt_operator *a = &c->a->operator, * b = & c->b->operator;
-    if (!same_operators(a, b))
-        fixed(c, "TrustedOperators", trusted_text(c, c->a), trusted_text(c, c->b));
+    const char *wrong = opt_operators_unreloadable_change(a, b);
+    if (wrong != NULL)
+        fail(c, arena_printf(c->arena,
+                             "config reload not supported for TrustedOperators: old=%.*s, new=%.*s; %s",
+                             S(trusted_text(c, c->a)), S(trusted_text(c, c->b)), wrong));
+    else if (!same_operators(a, b))
+        changed(c, OPTIONS_AREA_ACCOUNTS, "Reloaded: trusted operators");
+    if (c->a->refused_algorithms != c->b->refused_algorithms)
+        changed(c, OPTIONS_AREA_ACCOUNTS, "Reloaded: allowed_algorithms");
     if (!same_list(a->trusted, a->trusted_count, b->trusted, b->trusted_count))
         fixed(c, "TrustedKeys", trusted_text(c, c->a), trusted_text(c, c->b));
     if ((a->resolver.kind == OPT_RESOLVER_NONE) != (b->resolver.kind == OPT_RESOLVER_NONE))
@@ -404,7 +410,8 @@ static bool same_ocsp_peer(const struct opt_ocsp_peer *a, const struct opt_ocsp_
 bool options_same_context(const struct opt_tls *a, const struct opt_tls *b)
 {
     return memcmp(a->content, b->content, sizeof a->content) == 0 && a->verify == b->verify &&
-           a->insecure == b->insecure && a->rate_limit == b->rate_limit && a->min_version == b->min_version &&
+           a->verify_optional == b->verify_optional && a->insecure == b->insecure &&
+           a->rate_limit == b->rate_limit && a->min_version == b->min_version &&
            slice_eq(a->ciphers, b->ciphers) && slice_eq(a->ciphers13, b->ciphers13) &&
            slice_eq(a->curves, b->curves) && same_ocsp_peer(&a->ocsp_peer, &b->ocsp_peer) &&
            (a->ca_file.len == 0) == (b->ca_file.len == 0);
@@ -438,7 +445,8 @@ static void compare_tls(struct compare *c)
     free_duration(c, OPTIONS_AREA_TLS, "Client TLS handshake first fallback delay", ": ", a->first_delay_ns,
                   b->first_delay_ns);
     const struct opt_ocsp_cache *x = &c->a->ocsp_cache, *y = &c->b->ocsp_cache;
-    if (c->a->ocsp != c->b->ocsp || !slice_eq(c->a->ocsp_url, c->b->ocsp_url))
+    if (c->a->ocsp != c->b->ocsp || !slice_eq(c->a->ocsp_url, c->b->ocsp_url) ||
+        c->a->has_ocsp_skew != c->b->has_ocsp_skew || c->a->ocsp_skew_s != c->b->ocsp_skew_s)
         changed(c, OPTIONS_AREA_TLS, "Reloaded: OCSP");
     if (x->none != y->none || x->keeps != y->keeps || x->save_s != y->save_s || !slice_eq(x->dir, y->dir))
         changed(c, OPTIONS_AREA_TLS, "Reloaded OCSP peer cache");
@@ -860,6 +868,7 @@ static void compare_limits(struct compare *c)
     fixed_rows(c, "http_port http_base_path https_port prof_port max_pending log_size_limit log_max_num");
     free_seconds(c, OPTIONS_AREA_CLIENTS, "authorization timeout", a->auth_timeout_s, b->auth_timeout_s);
     free_number(c, OPTIONS_AREA_CLIENTS, "max_control_line", a->max_control_line, b->max_control_line);
+    free_number(c, OPTIONS_AREA_CLIENTS, "max_connect_line", a->max_connect_line, b->max_connect_line);
     free_number(c, OPTIONS_AREA_CLIENTS, "max_payload", a->max_payload, b->max_payload);
     if (a->no_fast_producer_stall != b->no_fast_producer_stall)
         changed(c, OPTIONS_AREA_CLIENTS, "Reloaded: fast producers will %sbe stalled",

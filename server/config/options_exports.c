@@ -1,6 +1,7 @@
 /* accounts { A { exports: [ ... ], imports: [ ... ] } } */
 #include "server/config/options_exports_private.h"
 
+#include "account/account_hashes.h"
 #include <midge/duration.h>
 
 enum item_kind { ITEM_NONE, ITEM_STREAM, ITEM_SERVICE };
@@ -259,8 +260,17 @@ static bool is_item(struct opt_reader *r, const struct cfg_value *v, const char 
     return v->type == CFG_MAP;
 }
 
+/* Reports the error of resolving an account hash, if there is one, and returns whether there is none. */
+static bool is_resolved(struct opt_reader *r, const struct cfg_value *v, const char *what, const char *error)
+{
+    if (error != NULL)
+        opt_error(r, v, "Error adding %s: %s", what, error);
+    return error == NULL;
+}
+
 void opt_read_exports(struct opt_reader *r, const struct cfg_value *v, struct account_config *account)
 {
+    const struct hashed_accounts names = {.own = account->name};
     const struct cfg_list *list = read_items(r, v, "Export");
     struct export_config *exports =
         list == NULL ? NULL : arena_array(r->arena, list->count + 1, sizeof *exports);
@@ -270,7 +280,10 @@ void opt_read_exports(struct opt_reader *r, const struct cfg_value *v, struct ac
     for (size_t n = 0; n < list->count; n++) {
         struct export_item item = {.kind = ITEM_NONE};
         if (is_item(r, list->items[n], "Export") &&
-            opt_read_block(r, &opt_export_block, &item, list->items[n]->map, NULL) && item.kind != ITEM_NONE)
+            opt_read_block(r, &opt_export_block, &item, list->items[n]->map, NULL) &&
+            item.kind != ITEM_NONE &&
+            is_resolved(r, list->items[n], "export",
+                        account_hashes_resolve(&item.config.subject, &names, r->arena)))
             exports[account->export_count++] = item.config;
     }
 }
@@ -425,7 +438,10 @@ void opt_read_imports(struct opt_reader *r, const struct cfg_value *v, struct ac
         struct import_item item = {.kind = ITEM_NONE};
         if (is_item(r, list->items[n], "Import") &&
             opt_read_block(r, &opt_import_block, &item, list->items[n]->map, NULL) &&
-            item.kind != ITEM_NONE && is_new_service(r, account, &item.config, list->items[n]))
+            item.kind != ITEM_NONE &&
+            is_resolved(r, list->items[n], "import",
+                        import_resolve_hashes(&item.config, account->name, r->arena)) &&
+            is_new_service(r, account, &item.config, list->items[n]))
             imports[account->import_count++] = item.config;
     }
 }

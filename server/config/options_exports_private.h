@@ -19,10 +19,10 @@ void opt_check_sharing(struct opt_reader *r, const struct cfg_value *at);
 /* Reads `stamp_publisher`, which is a subject or a list of them. */
 bool opt_read_stamped(struct opt_reader *r, const struct cfg_value *v, struct stamped_subjects *out);
 
-/* Reads the map `v` into *out and *count, leaving out invalid mappings. Returns false if `v` is no map, which
- * ends the enclosing block. */
-bool opt_read_mappings(struct opt_reader *r, const struct cfg_value *v, const struct mapping_config **out,
-                       size_t *count);
+/* Reads the map `v` of the account into *out and *count, leaving out invalid mappings. Returns false if `v`
+ * is no map, which ends the enclosing block. */
+bool opt_read_mappings(struct opt_reader *r, const struct cfg_value *v, slice account,
+                       const struct mapping_config **out, size_t *count);
 
 /* Reads an account's msg_trace key. */
 void opt_read_msg_trace(struct opt_reader *r, const struct cfg_entry *e, struct account_config *out);

@@ -137,6 +137,16 @@ static bool set_tls(struct opt_reader *r, void *into, const struct cfg_entry *e)
     return true;
 }
 
+static bool set_ping_interval(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    struct opt_gateway *g = into;
+    if (!opt_duration(r, e->value, "ping_interval", &g->ping_interval_ns))
+        return false;
+    if (g->ping_interval_ns > OPT_SECONDS(15))
+        opt_warning(r, e->value, "Gateway 'ping_interval' will reset to 15s which is the max for gateways");
+    return true;
+}
+
 #define OPT_OWNER struct opt_gateway
 static const struct opt_key keys[] = {
     OPT_KEY("name", OPT_FIELD_SET(OPT_STRING, name, set_name), OPT_UNSET("required"), OPT_RESTART("Gateway"),
@@ -161,6 +171,11 @@ static const struct opt_key keys[] = {
             "Wait exponentially longer between retries."),
     OPT_KEY("reject_unknown reject_unknown_cluster", OPT_FIELD(OPT_BOOL, reject_unknown), OPT_NONE,
             OPT_RESTART("Gateway"), "Refuse clusters that `gateways` does not list."),
+    OPT_KEY("ping_interval", OPT_FIELD_SET(OPT_DURATION, ping_interval_ns, set_ping_interval),
+            OPT_UNSET("the server's"), OPT_RESTART("Gateway"),
+            "Time between PINGs on a gateway, at most 15 seconds."),
+    OPT_KEY("ping_max", OPT_FIELD(OPT_INTEGER, ping_max), OPT_UNSET("the server's"), OPT_RESTART("Gateway"),
+            "Unanswered PINGs after which a gateway is closed."),
     OPT_KEY("write_deadline", OPT_FIELD(OPT_DURATION, write_deadline_ns), OPT_UNSET("the server's"),
             OPT_RESTART("Gateway"), "How long a write to a gateway may stay blocked."),
     OPT_KEY("write_timeout", OPT_FIELD(OPT_WRITE_TIMEOUT, write_timeout), OPT_UNSET("the server's"),

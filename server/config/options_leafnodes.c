@@ -3,6 +3,7 @@
 
 #include "base/url.h"
 #include "fabric/leaf/leaf_nodes.h"
+#include "identity/nkey_text.h"
 #include "server/config/options_compression.h"
 #include <midge/nkeys.h>
 
@@ -94,7 +95,7 @@ static bool set_nkey(struct opt_reader *r, void *into, const struct cfg_entry *e
     struct auth *a = into;
     if (!opt_string(r, e->value, &a->single.nkey))
         return false;
-    if (!codec_nkey_is(a->single.nkey, CODEC_NKEY_USER))
+    if (!nkey_is_key(a->single.nkey, CODEC_NKEY_USER))
         opt_error(r, e->value, "Not a valid public nkey for leafnode authorization");
     return true;
 }
@@ -213,11 +214,10 @@ static bool set_creds(struct opt_reader *r, void *into, const struct cfg_entry *
 static bool set_seed(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     slice *seed = &remote_of(into)->seed;
-    enum codec_nkey_kind kind;
-    uint8_t secret[CODEC_NKEY_KEY];
+    struct nkey_seed read;
     if (!opt_string(r, e->value, seed))
         return false;
-    if (!codec_nkey_decode_seed(*seed, &kind, secret) || kind != CODEC_NKEY_USER)
+    if (!nkey_read_seed(*seed, &read) || read.kind != CODEC_NKEY_USER)
         opt_error(r, e->value, "Remote leafnode nkey is not a valid seed: %s", opt_quote(r, *seed));
     else if (remote_of(into)->creds.len > 0)
         opt_error(r, e->value, TWO_KEYS);
@@ -515,6 +515,10 @@ static const struct opt_key keys[] = {
             "Compression of accepted connections."),
     OPT_KEY("isolate_leafnode_interest isolate", OPT_FIELD(OPT_BOOL, isolate), OPT_NONE,
             OPT_RESTART("LeafNode"), "Do not pass one leaf node's subscriptions to the others."),
+    OPT_KEY("ping_interval", OPT_FIELD(OPT_DURATION, ping_interval_ns), OPT_UNSET("the server's"),
+            OPT_RESTART("LeafNode"), "Time between PINGs on a leaf node connection."),
+    OPT_KEY("ping_max", OPT_FIELD(OPT_INTEGER, ping_max), OPT_UNSET("the server's"), OPT_RESTART("LeafNode"),
+            "Unanswered PINGs after which a leaf node connection is closed."),
     OPT_KEY("write_deadline", OPT_FIELD(OPT_DURATION, write_deadline_ns), OPT_UNSET("the server's"),
             OPT_RESTART_CUSTOM, "How long a write to a leaf node may stay blocked."),
     OPT_KEY("write_timeout", OPT_FIELD(OPT_WRITE_TIMEOUT, write_timeout), OPT_UNSET("the server's"),

@@ -1,4 +1,5 @@
 /* Validates the leafnodes block as the Go server does at startup: docs/spec/config.md 9 and 16. */
+#include "account/account_hashes.h"
 #include "fabric/leaf/leaf_nodes.h"
 #include "server/config/options_compression.h"
 #include "server/config/options_leafnodes_private.h"
@@ -57,8 +58,12 @@ static bool is_subject(slice text)
 static const char *check_subjects(const struct options *o, const struct leaf_remote *r, const char *key,
                                   const struct codec_json_strings *subjects)
 {
+    const struct hashed_accounts any = {.own = SLICE_LIT("A"), .remote = SLICE_LIT("B")};
     for (size_t i = 0; i < subjects->count; i++) {
-        if (!is_subject(subjects->items[i]))
+        slice subject = subjects->items[i];
+        /* A function that stays a literal token would deny nothing. */
+        if (account_hashes_resolve(&subject, &any, o->arena) != NULL ||
+            account_hashes_has_function(subject) || !is_subject(subject))
             return text_or_out_of_memory(
                 arena_printf(o->arena, "invalid %s for remote %.*s: subject \"%.*s\" is not a valid subject",
                              key, OPT_S(opt_remote_name(r, o->arena)), OPT_S(subjects->items[i])));

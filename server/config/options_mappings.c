@@ -1,6 +1,7 @@
 /* mappings { source: destination }, of the whole server and of accounts */
 #include "server/config/options_exports_private.h"
 
+#include "account/account_hashes.h"
 #include <midge/subject.h>
 
 bool opt_percent(slice text, slice *digits, int64_t *n)
@@ -92,7 +93,8 @@ static bool read_destination(struct opt_reader *r, const struct cfg_value *v, st
 
 /* ---- the list of mappings ---- */
 
-static void read_destinations(struct opt_reader *r, const struct cfg_value *v, struct mapping_config *m)
+static struct mapping_destination *read_destinations(struct opt_reader *r, const struct cfg_value *v,
+                                                     struct mapping_config *m)
 {
     const struct cfg_value *const one = v;
     const struct cfg_value *const *items =
@@ -102,27 +104,35 @@ static void read_destinations(struct opt_reader *r, const struct cfg_value *v, s
     m->destinations = to;
     for (size_t i = 0; to != NULL && i < count; i++)
         m->count += read_destination(r, items[i], &to[m->count]);
+    return to;
 }
 
-static bool read_mapping(struct opt_reader *r, const struct cfg_entry *e, struct mapping_config *m)
+static bool read_mapping(struct opt_reader *r, const struct cfg_entry *e, slice account,
+                         struct mapping_config *m)
 {
-    char err[MAPPING_ERROR_MAX];
+    char room[MAPPING_ERROR_MAX];
+    const struct hashed_accounts names = {.own = account};
+    struct mapping_destination *to;
     const struct cfg_value *v = e->value;
     m->source = arena_copy(r->arena, e->key);
     if (v->type == CFG_STRING) {
-        struct mapping_destination *to = arena_alloc(r->arena, sizeof *to);
+        to = arena_alloc(r->arena, sizeof *to);
         if (to == NULL)
             return false;
         *to = (struct mapping_destination){.subject = arena_copy(r->arena, v->string), .weight = 100};
         m->destinations = to;
         m->count = 1;
     } else {
-        read_destinations(r, v, m);
+        to = read_destinations(r, v, m);
         if (m->count == 0 && v->type != CFG_LIST)
             return false;
     }
-    if (mapping_check(m, err, sizeof err))
+    const char *err = account_hashes_resolve(&m->source, &names, r->arena);
+    for (size_t i = 0; err == NULL && i < m->count; i++)
+        err = account_hashes_resolve(&to[i].subject, &names, r->arena);
+    if (err == NULL && mapping_check(m, room, sizeof room))
         return true;
+    err = err != NULL ? err : room;
     if (v->type == CFG_STRING)
         opt_error(r, v, "Error adding mapping for %s to %s : %s", opt_quote(r, e->key),
                   opt_quote(r, v->string), err);
@@ -131,8 +141,8 @@ static bool read_mapping(struct opt_reader *r, const struct cfg_entry *e, struct
     return false;
 }
 
-bool opt_read_mappings(struct opt_reader *r, const struct cfg_value *v, const struct mapping_config **out,
-                       size_t *count)
+bool opt_read_mappings(struct opt_reader *r, const struct cfg_value *v, slice account,
+                       const struct mapping_config **out, size_t *count)
 {
     const struct cfg_map *map;
     if (!opt_map(r, v, &map))
@@ -143,7 +153,7 @@ bool opt_read_mappings(struct opt_reader *r, const struct cfg_value *v, const st
     for (const struct cfg_entry *e = map->first; list != NULL && e != NULL; e = e->next) {
         if (!codec_subject_is_valid(e->key))
             opt_error(r, v, "Subject %s is not a valid subject", opt_quote(r, e->key));
-        else if (read_mapping(r, e, &list[*count]))
+        else if (read_mapping(r, e, account, &list[*count]))
             ++*count;
         else
             list[*count] = (struct mapping_config){.count = 0};

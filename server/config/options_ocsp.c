@@ -35,7 +35,20 @@ static bool read_mode(struct opt_reader *r, const struct cfg_value *v, enum opt_
     return true;
 }
 
-enum { STAPLE_MODE, STAPLE_URL, STAPLE_URLS };
+static bool read_skew(struct opt_reader *r, const struct cfg_value *v, struct options *o)
+{
+    int64_t ns = -1;
+    if (v->type == CFG_INTEGER && v->integer >= 0 && v->integer <= 300)
+        ns = OPT_SECONDS(v->integer);
+    if ((v->type == CFG_STRING && opt_duration_error(r, v->string, &ns) != NULL) || ns < 0 ||
+        ns > OPT_SECONDS(300))
+        opt_error(r, v, "error parsing ocsp allowed_clockskew: %s is not between 0 and 5m0s", opt_show(r, v));
+    o->has_ocsp_skew = true;
+    o->ocsp_skew_s = ns / NS_PER_SECOND;
+    return true;
+}
+
+enum { STAPLE_MODE, STAPLE_URL, STAPLE_URLS, STAPLE_SKEW };
 static const struct opt_key staple_keys[] = {
     [STAPLE_MODE] = OPT_KEY(
         "mode", OPT_BY_CALLER("string"), OPT_UNSET("`auto`"), OPT_REACH(OPT_LIVE, OPT_KEEP),
@@ -45,6 +58,9 @@ static const struct opt_key staple_keys[] = {
                            OPT_REACH(OPT_LIVE, OPT_KEEP), "The OCSP responder."),
     [STAPLE_URLS] = OPT_KEY("urls", OPT_BY_CALLER("any"), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_KEEP),
                             "Always an error, as in the Go server. Use `url`."),
+    [STAPLE_SKEW] = OPT_KEY(
+        "allowed_clockskew", OPT_BY_CALLER("duration"), OPT_UNSET("30s"), OPT_REACH(OPT_LIVE, OPT_KEEP),
+        "Tolerance, at most 5 minutes, for the times in this server's staples and in those of its peers."),
 };
 const struct opt_block opt_ocsp_block = {OPT_KEYS("ocsp", staple_keys), .exact_case = true};
 
@@ -70,6 +86,8 @@ bool opt_read_ocsp(struct opt_reader *r, void *into, const struct cfg_entry *e)
         here.col = v->col;
         if (key == STAPLE_MODE) {
             ok = read_mode(r, k->value->type == CFG_STRING ? k->value : &here, &o->ocsp);
+        } else if (key == STAPLE_SKEW) {
+            ok = read_skew(r, k->value, o);
         } else if (key == STAPLE_URL) {
             ok = opt_string(r, &here, &o->ocsp_url);
         } else if (key == STAPLE_URLS) { /* The Go server accepts no value for `urls`, not even a list. */

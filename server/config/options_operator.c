@@ -4,6 +4,7 @@
 
 #include "base/errtext.h"
 #include "identity/check.h"
+#include "identity/nkey_text.h"
 #include "server/config/options_read_private.h"
 #include "server/process/parallel_for.h"
 #include <midge/nkeys.h>
@@ -79,13 +80,13 @@ static bool jwt_text(struct opt_reader *r, slice named, slice *out, char err[JWT
     return false;
 }
 
-/* Takes the resolver's URL and the system account from the JWT of the only operator, unless the configuration
- * sets them. */
+/* Takes the system account from an operator's JWT, and the resolver's URL from that of the only operator,
+ * unless the configuration sets them. */
 static void apply_operator_defaults(struct opt_reader *r, const struct jwt *t)
 {
     const struct operator_claims *c = &t->operator;
     struct opt_resolver *to = &r->o->operator.resolver;
-    if (to->kind == OPT_RESOLVER_NONE && c->account_server_url.len > 0) {
+    if (r->o->operator.operator_count == 1 && to->kind == OPT_RESOLVER_NONE && c->account_server_url.len> 0) {
         const slice parts[] = {c->account_server_url, SLICE_LIT("/accounts/")};
         to->kind = OPT_RESOLVER_URL;
         to->url = arena_concat(r->arena, parts, 2);
@@ -110,8 +111,8 @@ bool opt_read_operators(struct opt_reader *r, void *into, const struct cfg_entry
         else
             o->operators[o->operator_count++] = t;
     }
-    if (o->operators != NULL && o->operator_count == 1)
-        apply_operator_defaults(r, o->operators[0]);
+    for (size_t i = 0; o->operators != NULL && i < o->operator_count; i++)
+        apply_operator_defaults(r, o->operators[i]);
     return true;
 }
 
@@ -122,7 +123,7 @@ bool opt_read_trusted(struct opt_reader *r, void *into, const struct cfg_entry *
     const struct cfg_value *last =
         count_of(e->value) == 0 ? e->value : item_of(e->value, count_of(e->value) - 1);
     for (size_t i = 0; i < o->trusted_count; i++) {
-        if (!codec_nkey_is(o->trusted[i], CODEC_NKEY_OPERATOR))
+        if (!nkey_is_key(o->trusted[i], CODEC_NKEY_OPERATOR))
             opt_error(r, last, "trust key %s required to be a valid public operator nkey",
                       opt_quote(r, o->trusted[i]));
     }
@@ -250,16 +251,17 @@ static const char *check_sentinel(const struct options *o)
 static const char *check_system_account(const struct options *o)
 {
     const struct opt_operator *op = &o->operator;
-    bool named = false, found = false;
+    slice named = SLICE_EMPTY;
     for (size_t i = 0; i < op->operator_count; i++) {
-        slice system = op->operators[i]->operator.system_account;
-        named = named || system.len > 0;
-        found = found || slice_eq(system, o->system_account);
+        const slice system = op->operators[i]->operator.system_account;
+        if (named.len > 0 && system.len > 0 && !slice_eq(named, system))
+            return "system_account in operator JWTs must be identical";
+        named = system.len > 0 ? system : named;
     }
-    if (o->system_account.len > 0)
-        return named && !found ? "system_account in config and operator JWT must be identical" : NULL;
+    if (named.len > 0 && !slice_eq(named, o->system_account))
+        return "system_account in config and operator JWT must be identical";
     bool folder = op->resolver.kind == OPT_RESOLVER_FULL || op->resolver.kind == OPT_RESOLVER_CACHE;
-    return folder && op->operators[0]->operator.system_account.len == 0
+    return folder && o->system_account.len == 0
                ? "using nats based account resolver - the system account needs to be specified in "
                  "configuration "
                  "or the operator jwt"
@@ -327,6 +329,56 @@ static const char *check_operators(const struct options *o)
     return wrong;
 }
 
+bool opt_has_operator(const struct opt_operator *o, const struct jwt *t)
+{
+    for (size_t i = 0; i < o->operator_count; i++) {
+        if (memcmp(o->operators[i]->hash, t->hash, sizeof t->hash) == 0)
+            return true;
+    }
+    return false;
+}
+
+const char *opt_operator_check_times(const struct options *o, const struct options *running, int64_t now)
+{
+    for (size_t i = 0; i < o->operator.operator_count; i++) {
+        const struct jwt *t = o->operator.operators[i];
+        const bool is_expired = t->expires > 0 && now > t->expires;
+        if ((is_expired || t->not_before > now) &&
+            (running == NULL || !opt_has_operator(&running->operator, t)))
+            return text(o, "operator %.*s is not valid: claim is %s", OPT_S(t->subject),
+                        is_expired ? "expired" : "not yet valid");
+    }
+    return NULL;
+}
+
+static const struct jwt *find_operator(const struct opt_operator *o, slice subject)
+{
+    for (size_t i = 0; i < o->operator_count; i++) {
+        if (slice_eq(o->operators[i]->subject, subject))
+            return o->operators[i];
+    }
+    return NULL;
+}
+
+const char *opt_operators_unreloadable_change(const struct opt_operator *from, const struct opt_operator *to)
+{
+    bool is_same_set = from->operator_count == to->operator_count;
+    for (size_t i = 0; i < from->operator_count; i++)
+        is_same_set = is_same_set && find_operator(to, from->operators[i]->subject) != NULL;
+    for (size_t i = 0; is_same_set && i < to->operator_count; i++) {
+        const struct jwt *t = to->operators[i], *was = find_operator(from, t->subject);
+        is_same_set = was != NULL;
+        if (was == NULL || opt_has_operator(from, t))
+            continue;
+        if (!slice_eq(was->operator.system_account, t->operator.system_account))
+            return "an operator's system_account cannot change";
+        /* Otherwise a signing key could make itself permanent. */
+        if (!slice_eq(t->issuer, t->subject))
+            return "a changed operator JWT must be signed by the operator's identity key";
+    }
+    return is_same_set ? NULL : "operators cannot be added or removed";
+}
+
 const char *opt_operator_check(const struct options *o)
 {
     const struct opt_operator *op = &o->operator;
@@ -338,13 +390,13 @@ const char *opt_operator_check(const struct options *o)
     for (size_t i = 0; wrong == NULL && i < op->operator_count; i++) {
         const struct codec_json_strings *keys = &op->operators[i]->operator.signing_keys;
         for (size_t k = 0; wrong == NULL && k < keys->count; k++) {
-            if (!codec_nkey_is(keys->items[k], CODEC_NKEY_OPERATOR))
+            if (!nkey_is_key(keys->items[k], CODEC_NKEY_OPERATOR))
                 wrong = text(o, "trusted Keys \"%.*s\" are required to be a valid public operator nkey",
                              OPT_S(slice_first(keys->items[k], 100)));
         }
     }
     for (size_t i = 0; wrong == NULL && i < op->pinned_count; i++) {
-        if (!codec_nkey_is(op->pinned[i], CODEC_NKEY_ACCOUNT))
+        if (!nkey_is_id(op->pinned[i], CODEC_NKEY_ACCOUNT))
             wrong = text(o, "pinned account key \"%.*s\" is not a valid public account nkey",
                          OPT_S(slice_first(op->pinned[i], 100)));
     }

@@ -1,4 +1,5 @@
 /* proxies { trusted: [ { key: K } ] } */
+#include "identity/nkey_text.h"
 #include "server/config/options_read_private.h"
 #include <midge/nkeys.h>
 
@@ -7,9 +8,8 @@ static bool set_key(struct opt_reader *r, void *into, const struct cfg_entry *e)
     slice *key = into;
     if (!opt_string(r, e->value, key))
         return false;
-    enum codec_nkey_kind kind;
-    uint8_t raw[CODEC_NKEY_KEY];
-    if (!codec_nkey_decode_public(*key, &kind, raw))
+    struct nkey_public read;
+    if (!nkey_read_public(*key, &read))
         opt_error(r, e->value, "invalid proxy key %s", opt_quote(r, *key));
     return true;
 }

@@ -1,4 +1,5 @@
 /* The keys of the file's top level. */
+#include "server/config/options_algorithms.h"
 #include "server/config/options_cluster_private.h"
 #include "base/address.h"
 #include "server/config/options_gateway_private.h"
@@ -113,9 +114,17 @@ static bool set_max_payload(struct opt_reader *r, void *into, const struct cfg_e
 
 static bool set_max_control_line(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
+    return read_int32(r, e, &((struct options *)into)->max_control_line);
+}
+
+static bool set_max_connect_line(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
     struct options *o = into;
-    o->has_max_control_line = true;
-    return read_int32(r, e, &o->max_control_line);
+    if (!read_int32(r, e, &o->max_connect_line))
+        return false;
+    if (o->max_connect_line < 0)
+        opt_error(r, e->value, "%.*s value cannot be negative", OPT_S(e->key));
+    return true;
 }
 
 /* 0 is not "unset": for it and for negative numbers Go refuses every connection. */
@@ -256,7 +265,7 @@ static bool set_stamp_publisher(struct opt_reader *r, void *into, const struct c
 static bool set_mappings(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     struct options *o = into;
-    return opt_read_mappings(r, e->value, &o->mappings, &o->mapping_count);
+    return opt_read_mappings(r, e->value, SLICE_LIT(OPTIONS_GLOBAL_ACCOUNT), &o->mappings, &o->mapping_count);
 }
 
 static bool set_rate_limit(struct opt_reader *r, void *into, const struct cfg_entry *e)
@@ -296,10 +305,17 @@ static const struct opt_key keys[] = {
             OPT_RESTART("MaxSubTokens"), "Maximum number of tokens in a client's subscription, 1 to 255."),
     OPT_KEY("max_control_line", OPT_FIELD_SET(OPT_INT, max_control_line, set_max_control_line),
             OPT_DEFAULT(4096), OPT_LIVE,
-            "Longest protocol line that a client may send, in bytes. Unless it is set, a login with a JWT "
-            "may have "
-            "32 KiB more. Other servers may send sixteen times as "
+            "Longest protocol line that a client may send, in bytes. Other servers may send sixteen times as "
             "much, and at least 64 KiB."),
+    OPT_KEY(
+        "max_connect_line", OPT_FIELD_SET(OPT_INT, max_connect_line, set_max_connect_line),
+        OPT_UNSET("`max_control_line`"), OPT_LIVE,
+        "Longest line with which a client may log in. With operators, an auth callout or post-quantum keys "
+        "the default is 64 KiB, unless `max_control_line` is below 4096."),
+    OPT_KEY("allowed_algorithms", OPT_SET("string or list", opt_read_algorithms), OPT_UNSET("all"),
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
+            "[Algorithms](security.md#post-quantum-keys) of the keys and JWTs that may log in: `ed25519`, "
+            "`ed25519-nkey`, `ML-DSA-44`, `ML-DSA-65`, `ML-DSA-87`."),
     OPT_KEY(
         "max_payload", OPT_FIELD_SET(OPT_INT, max_payload, set_max_payload), OPT_DEFAULT(1 << 20), OPT_LIVE,
         "Largest message, in bytes, headers included. It may not exceed `max_pending`. -1 means unlimited."),
@@ -391,9 +407,11 @@ static const struct opt_key keys[] = {
             "publisher](http.md#who-published)."),
     OPT_KEY("proxies", OPT_BLOCK("block", opt_read_proxies, opt_proxies_block), OPT_NONE,
             OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE), "Proxies that may vouch for the clients that they forward."),
-    OPT_KEY("operator operators root roots root_operator root_operators",
-            OPT_SET("string or list", opt_read_operators), OPT_NONE, OPT_RESTART_CUSTOM,
-            "Operator JWT, or the path of a file that holds it. Turns operator mode on."),
+    OPT_KEY(
+        "operator operators root roots root_operator root_operators",
+        OPT_SET("string or list", opt_read_operators), OPT_NONE, OPT_REACH(OPT_PARTLY, OPT_MAY_CLOSE),
+        "Operator JWT, or the path of a file that holds it. Turns operator mode on. A reload takes a new JWT "
+        "that the same operator has signed, with the same system account."),
     OPT_KEY("trusted trusted_keys", OPT_SET("string or list", opt_read_trusted), OPT_NONE, OPT_RESTART_CUSTOM,
             "Public operator nkeys to trust, instead of `operator`."),
     OPT_KEY("resolver account_resolver accounts_resolver",

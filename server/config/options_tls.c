@@ -57,7 +57,14 @@ static bool read_switch(struct opt_reader *r, const struct cfg_entry *e, const c
 
 static bool set_verify(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    return read_switch(r, e, "verify", &((struct tls_block *)into)->tls.verify);
+    struct opt_tls *tls = &((struct tls_block *)into)->tls;
+    const struct cfg_value *v = e->value;
+    tls->verify_optional = v->type == CFG_STRING && slice_eq_str(opt_lower(r, v->string), "optional");
+    if (v->type != CFG_STRING)
+        return read_switch(r, e, "verify", &tls->verify);
+    if (!tls->verify_optional)
+        opt_error(r, v, IN_TLS "expected 'verify' to be a boolean or 'optional'");
+    return tls->verify_optional;
 }
 
 static bool set_verify_and_map(struct opt_reader *r, void *into, const struct cfg_entry *e)
@@ -408,8 +415,9 @@ static const struct opt_key keys[] = {
     OPT_KEY("ca_file", OPT_SET("string", set_ca_file), OPT_UNSET("the system's"),
             OPT_REACH(OPT_AS_PARENT, OPT_MAY_CLOSE),
             "Authorities against which peers' certificates are verified."),
-    OPT_KEY("verify", OPT_SET("boolean", set_verify), OPT_UNSET("`false`"),
-            OPT_REACH(OPT_AS_PARENT, OPT_KEEP), "Require and verify a client certificate."),
+    OPT_KEY("verify", OPT_SET("boolean or `optional`", set_verify), OPT_UNSET("`false`"),
+            OPT_REACH(OPT_AS_PARENT, OPT_KEEP),
+            "Require and verify a client certificate. `optional` also admits clients that have none."),
     OPT_KEY("verify_and_map", OPT_SET("boolean", set_verify_and_map), OPT_UNSET("`false`"),
             OPT_REACH(OPT_PARTLY, OPT_KEEP),
             "Also take the user's name from the certificate. A reload cannot change it for clients, gateways "
@@ -495,6 +503,8 @@ static struct opt_tls *read_tls(struct opt_reader *r, const struct cfg_value *v,
     if (b.suites && b.tls.ciphers.len == 0)
         b.tls.min_version = 0x0304;
     const char *error = take_pair(r, &b);
+    if (b.tls.verify_optional && (b.tls.verify || b.tls.verify_and_map || b.tls.known_urls))
+        error = IN_TLS "cannot combine 'verify: optional' with options requiring client certificates";
     if (error == NULL)
         error = opt_check_tls_files(r, &b.tls, b.list);
     if (error != NULL) {

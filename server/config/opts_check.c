@@ -1,6 +1,7 @@
 /* Go's checks over several options, in its order; the first that fails is the answer. */
 #include "base/arena.h"
 #include "server/config/options.h"
+#include "server/config/options_algorithms.h"
 #include "server/config/options_compression.h"
 #include "server/config/options_gateway_private.h"
 #include "server/config/options_leafnodes_private.h"
@@ -136,7 +137,7 @@ static const char *check_jetstream(const struct options *o)
 
 static bool asks_nobody(const struct opt_tls *t)
 {
-    return t != NULL && t->ocsp_peer.verify && !t->verify;
+    return t != NULL && t->ocsp_peer.verify && !t->verify && !t->verify_optional;
 }
 
 static const char *check_ocsp(const struct options *o)
@@ -215,7 +216,7 @@ const char *options_check(const struct options *o)
         check_domain,       opt_check_gateway,    check_cluster,
         opt_check_mqtt,     check_jetstream,      opt_check_websocket,
         check_ocsp,         check_http_login,     opt_check_hardening,
-        opt_check_names,
+        opt_check_names,    opt_check_algorithms,
     };
     const char *text = NULL;
     for (size_t i = 0; i < sizeof checks / sizeof checks[0] && text == NULL; i++)

@@ -68,7 +68,7 @@ static void put_revoked(struct codec_json_writer *w, const struct claim_revocati
         return;
     put_object(w, "revoked_user");
     for (size_t i = 0; i < r->count; i++) {
-        char key[CODEC_NKEY_PUBLIC + 1];
+        char key[NKEY_ID_MAX + 1];
         int64_t at = r->items[i].at;
         snprintf(key, sizeof key, "%.*s", LOG_SLICE(r->items[i].key));
         if (at >= 0 && at <= INT64_MAX / NS_PER_SECOND)

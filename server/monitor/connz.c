@@ -43,8 +43,9 @@ static void add_closed_connections(struct connz *z)
     for (size_t i = 0; all != NULL && i < count; i++) {
         struct client_view *v = all[i];
         bool here = z->options.account.len == 0 || slice_eq(v->account, z->options.account);
+        here = here && closed_conn_matches(z, v);
         z->total += here;
-        if (here && views != NULL && closed_conn_matches(z, v))
+        if (here && views != NULL)
             z->views[z->count++] = v;
         else
             client_view_drop(v);

@@ -88,10 +88,10 @@ static void examine_client(struct part *p, struct client *c, struct net_conn *co
     client_key(c, &key);
     if (o->account.len > 0 && (key.account == NULL || !slice_eq(key.account->name, o->account)))
         return;
-    p->total++;
     if (!connz_passes_filters(o, key.cid, key.user, key.mqtt_client) ||
         (o->filter_subject.len > 0 && !client_overlaps(c, o->filter_subject)))
         return;
+    p->total++;
     struct pick one = {.rank = (int64_t)key.cid, .cid = key.cid, .conn = conn};
     if (o->order != CONNZ_BY_CID) {
         struct client_view numbers = {0};

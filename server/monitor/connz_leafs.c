@@ -96,11 +96,11 @@ void connz_add_leafs(struct connz *z)
     struct client_view **views = count == 0 ? NULL : realloc(z->views, (z->count + count) * sizeof *views);
     if (views != NULL)
         z->views = views;
-    z->total += count;
     for (size_t i = 0; views != NULL && i < count; i++) {
         bool fits = connz_passes_filters(o, list[i].lid, slice_str(list[i].user), SLICE_EMPTY) &&
                     (o->filter_subject.len == 0 || overlaps(&list[i], o->filter_subject));
         struct client_view *v = fits ? view_of(z, &list[i]) : NULL;
+        z->total += fits;
         if (v != NULL)
             z->views[z->count++] = v;
     }

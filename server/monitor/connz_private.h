@@ -49,7 +49,7 @@ struct connz {
     struct view_request *ask;
     struct connz_options options;
     int64_t now;    /* ns of Unix time */
-    uint64_t total; /* the connections of the account, before the other filters */
+    uint64_t total; /* the connections that pass the filters, before paging */
     /* The matching connections, unsorted. The array holds a reference to each view. */
     struct client_view **views;
     size_t count;

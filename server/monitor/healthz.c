@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/must.h"
 #include "base/size.h"
+#include "base/time_text.h"
 #include "jetstream/node/view.h"
 #include "server/monitor/problem_text.h"
 #include <midge/quote.h>
@@ -13,6 +14,7 @@
 
 struct healthz_options {
     bool js_enabled, js_enabled_only, js_server_only, js_meta_only, details;
+    bool leaf_remotes, operators_valid;
     slice account, stream, consumer;
     /* The number of items to list for each problem. If it is given, even an empty list of problems is
      * written. */
@@ -28,6 +30,9 @@ static const struct codec_json_field rows[] = {
     ROW(js_enabled_only, "js-enabled-only", CODEC_JSON_T_BOOL),
     ROW(js_server_only, "js-server-only", CODEC_JSON_T_BOOL),
     ROW(js_meta_only, "js-meta-only", CODEC_JSON_T_BOOL),
+    ROW(leaf_remotes, "leaf-remotes-connected", CODEC_JSON_T_BOOL),
+    ROW(leaf_remotes, "leaf-remotes", CODEC_JSON_T_BOOL),
+    ROW(operators_valid, "operators-valid", CODEC_JSON_T_BOOL),
     ROW(account, "account", CODEC_JSON_T_STRING),
     ROW(stream, "stream", CODEC_JSON_T_STRING),
     ROW(consumer, "consumer", CODEC_JSON_T_STRING),
@@ -44,6 +49,8 @@ static void read_query(struct query *q, void *into)
     o->js_enabled_only = query_bool(q, "js-enabled-only");
     o->js_server_only = query_bool(q, "js-server-only");
     o->js_meta_only = query_bool(q, "js-meta-only");
+    o->leaf_remotes = query_bool(q, "leaf-remotes-connected") || query_bool(q, "leaf-remotes");
+    o->operators_valid = query_bool(q, "operators-valid");
     o->details = query_bool(q, "details");
     o->items = query_int(q, "midge_items");
     o->account = query_string(q, "account");
@@ -74,7 +81,26 @@ bool healthz_ok(const struct monitor *m)
     return serves && !atomic_load(&m->config.host->lame_duck);
 }
 
-static struct trouble check_before_scan(const struct view_request *a, const struct healthz_options *o)
+/* Returns whether there are operators and none is valid, and then writes the error about one of them. */
+static bool lacks_valid_operator(const struct view_request *a, char text[ERROR_TEXT_MAX])
+{
+    const struct opt_operator *o = &view_server_options(a)->operator;
+    const int64_t now = env_wall_ns(a->monitor->config.host->env) / NS_PER_SECOND;
+    char time[TIME_TEXT_MAX];
+    for (size_t i = 0; i < o->operator_count; i++) {
+        const struct jwt *t = o->operators[i];
+        const bool is_expired = t->expires > 0 && now >= t->expires;
+        if (!is_expired && t->not_before <= now)
+            return false;
+        time_text(duration_times(NS_PER_SECOND, is_expired ? t->expires : t->not_before), time);
+        snprintf(text, ERROR_TEXT_MAX, "trusted operator \"%.*s\" JWT %s %s", LOG_SLICE(t->subject),
+                 is_expired ? "expired at" : "is not valid before", time);
+    }
+    return o->operator_count > 0;
+}
+
+static struct trouble check_before_scan(const struct view_request *a, const struct healthz_options *o,
+                                        char text[ERROR_TEXT_MAX])
 {
     struct trouble t = {.status = 400, .type = "BAD_REQUEST"};
     if (o->stream.len > 0 && o->account.len == 0) {
@@ -83,6 +109,8 @@ static struct trouble check_before_scan(const struct view_request *a, const stru
         t.text = "\"stream\" must not be empty when checking consumer health";
     } else if (!healthz_ok(a->monitor)) {
         t = not_ready;
+    } else if (o->operators_valid && lacks_valid_operator(a, text)) {
+        t = (struct trouble){.status = 503, .type = "CONNECTION", .text = text};
     } else if (a->monitor->jetstream != NULL && !o->js_server_only &&
                js_view_volume_error(a->monitor->jetstream) != NULL) {
         t = (struct trouble){
@@ -190,6 +218,7 @@ struct search {
     enum js_view_missing missing;
     size_t ill;                   /* The number of accounts, streams and consumers that fail the check. */
     char trouble[ERROR_TEXT_MAX]; /* An error of JetStream as a whole, or an empty string. */
+    char no_hub[ERROR_TEXT_MAX];  /* The same for a leaf remote, if the check asks for them. */
     /* The error text of the first item that fails the check, and the text for midge_warning. */
     char first[ERROR_TEXT_MAX], warning[ERROR_TEXT_MAX];
     struct codec_out list;
@@ -251,6 +280,10 @@ static void on_finding(void *ctx, const struct finding *f)
     const struct healthz_options *o = &s->options;
     const struct problem_row *row = &problem_table[f->problem];
     char text[ERROR_TEXT_MAX];
+    if (f->problem == PROBLEM_HUB_UNREACHABLE && o->leaf_remotes && s->no_hub[0] == '\0')
+        snprintf(s->no_hub, sizeof s->no_hub,
+                 "leafnode remote for account \"%.*s\" (urls=[\"%.*s\"]) is not connected",
+                 LOG_SLICE(f->account.len > 0 ? f->account : SLICE_LIT("$G")), LOG_SLICE(f->subject));
     if (row->probe == PROBE_PASSES || f->passes_probe || s->missing != JS_VIEW_ALL_THERE)
         return;
     if (f->problem == PROBLEM_OIDC_ISSUER_FAILING) {
@@ -333,6 +366,9 @@ static void on_scanned(void *ctx, bool is_complete)
                  len > 0 ? "; " : "");
     if (!is_complete)
         send_health_reply(s->ask, &s->options, &not_ready);
+    else if (s->no_hub[0] != '\0')
+        send_health_reply(s->ask, &s->options,
+                          &(struct trouble){.status = 503, .type = "CONNECTION", .text = s->no_hub});
     else if (s->trouble[0] != '\0')
         send_health_reply(s->ask, &s->options, &whole);
     else if (s->ill > 0)
@@ -353,7 +389,8 @@ void view_healthz(struct view_request *a)
     if (o.js_enabled && a->form == MONITOR_QUERY)
         log_wrn(a->monitor->config.host->log,
                 "Healthcheck: js-enabled deprecated, use js-enabled-only instead");
-    const struct trouble t = check_before_scan(a, &o);
+    char text[ERROR_TEXT_MAX];
+    const struct trouble t = check_before_scan(a, &o, text);
     if (t.status != 200) {
         send_health_reply(a, &o, &t);
         return;

@@ -1,6 +1,7 @@
 #include "identity/trust_count.h"
 #include "jetstream/node/view.h"
 #include "server/monitor/varz.h"
+#include "server/config/options_algorithms.h"
 
 #include "base/duration.h"
 #include "client/urls.h"
@@ -195,6 +196,7 @@ static void put_limits_and_listeners(struct view_request *a, const struct option
     codec_json_put_int(w, "https_port", o->https_port);
     codec_json_put_float(w, "auth_timeout", o->auth_timeout_s);
     codec_json_put_int(w, "max_control_line", o->max_control_line);
+    codec_json_put_int(w, "max_connect_line", options_connect_line(o));
     codec_json_put_int(w, "max_payload", o->max_payload);
     codec_json_put_int(w, "max_pending", o->max_pending);
     put_cluster(a, o);
@@ -276,6 +278,33 @@ static void put_counts_by_kind(struct codec_json_writer *w, const char *key, uin
     codec_json_object_end(w);
 }
 
+static void put_algorithms(struct codec_json_writer *w, const char *key, unsigned set)
+{
+    put_array(w, key);
+    if ((set & JWT_OLD_HEADER) != 0)
+        codec_json_string(w, SLICE_LIT("ed25519"));
+    for (enum nkey_alg alg = NKEY_CLASSICAL; alg <= NKEY_ML_DSA_87; alg++) {
+        if ((set & 1u << alg) != 0)
+            codec_json_string(w, slice_str(alg == NKEY_CLASSICAL ? "ed25519-nkey" : nkey_alg_name(alg)));
+    }
+    codec_json_array_end(w);
+}
+
+/* Returns the algorithms of the server's and the operators' keys. There Ed25519 has its old name. */
+static unsigned key_algorithms(const struct opt_operator *o)
+{
+    unsigned set = JWT_OLD_HEADER;
+    for (size_t i = 0; i < o->trusted_count; i++)
+        set |= 1u << nkey_alg_of(o->trusted[i]);
+    for (size_t i = 0; i < o->operator_count; i++) {
+        const struct codec_json_strings *keys = &o->operators[i]->operator.signing_keys;
+        set |= 1u << nkey_alg_of(o->operators[i]->subject);
+        for (size_t k = 0; k < keys->count; k++)
+            set |= 1u << nkey_alg_of(keys->items[k]);
+    }
+    return set & ~(1u << NKEY_CLASSICAL);
+}
+
 static void put_config(struct view_request *a, const struct options *o)
 {
     struct codec_json_writer *w = &a->json;
@@ -289,6 +318,9 @@ static void put_config(struct view_request *a, const struct options *o)
     codec_json_put_uint(w, "midge_reload_failed", atomic_load(&a->monitor->reload_failed));
     put_earliest_expiry(w, o);
     options_put_labels(o, w);
+    if (o->algorithms.count > 0)
+        put_algorithms(w, "allowed_algorithms", ~o->refused_algorithms);
+    put_algorithms(w, "key_algorithms", key_algorithms(&o->operator));
     const struct account *system = accounts_system(accounts_now(&a->monitor->config.host->accounts));
     put_string_if(w, "system_account", system != NULL ? system->name : SLICE_EMPTY);
     uint64_t refusals = trust_refusals(accounts_trust(accounts_now(&a->monitor->config.host->accounts)));

@@ -43,7 +43,7 @@ static bool make_get_url(const char *url, slice question, char to[HTTP_URL_MAX])
     return true;
 }
 
-enum { TIMEOUT_MAX_S = 86400 };
+enum { TIMEOUT_MAX_S = 86400, DEFAULT_SKEW_S = 30 };
 
 static uint8_t *query_responder(struct ocsp *o, const struct ocsp_query *ask, const char *url, slice question,
                                 size_t *len, char why[HTTP_ERROR_MAX])
@@ -105,6 +105,7 @@ void ocsp_configure(struct ocsp *o, const struct options *options)
     free(o->url);
     free(o->store_dir);
     o->mode = options->ocsp;
+    o->skew_s = options->has_ocsp_skew ? options->ocsp_skew_s : DEFAULT_SKEW_S;
     o->url = copy_of(options->ocsp_url);
     o->store_dir = copy_of(options->jetstream.store_dir);
     pthread_mutex_lock(&o->lock);

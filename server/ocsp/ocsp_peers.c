@@ -236,7 +236,8 @@ void peer_verifier_new(struct ocsp *o, enum tls_purpose purpose, const struct op
     struct peers *p = must_calloc(1, sizeof *p);
     *p = (struct peers){.ocsp = o, .purpose = purpose, .rules = *rules};
     if (staples) {
-        p->rules = (struct opt_ocsp_peer){.verify = true, .timeout_s = 2, .skew_s = 30, .ttl_s = 3600};
+        p->rules = (struct opt_ocsp_peer){
+            .verify = true, .timeout_s = 2, .skew_s = (double)o->skew_s, .ttl_s = 3600};
         p->url = o->url == NULL ? NULL : must_strdup(o->url);
     }
     *out = (struct net_tls_judge){.judge = staples ? verify_peer_server : verify_chain,

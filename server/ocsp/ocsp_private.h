@@ -17,8 +17,9 @@ struct ocsp {
 
     /* The next three fields are settings, and belong to the control thread. */
     enum opt_ocsp_mode mode;
-    char *url;       /* overrides the responder of certificates; or NULL */
-    char *store_dir; /* NULL: staples are not saved */
+    char *url;              /* overrides the responder of certificates; or NULL */
+    char *store_dir;        /* NULL: staples are not saved */
+    _Atomic int64_t skew_s; /* the tolerance for the times in staples */
 
     struct staple_watch *watches; /* the stapled certificates; under the lock */
     /* Counts the calls of ocsp_configure, to tell old staples from new ones. */

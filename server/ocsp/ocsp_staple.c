@@ -138,15 +138,16 @@ static void set_response_path(struct staple_watch *w, const char *store_dir)
         at += snprintf(at, 3, "%02x", hash[i]);
 }
 
-/* Returns whether the response is valid at `now`, in Unix seconds. */
-static bool is_current(const struct ocsp_response *a, int64_t now)
-{
-    return (a->until == 0 || a->until >= now) && a->since <= now;
-}
-
 static int64_t unix_now(const struct staple_watch *w)
 {
     return env_wall_ns(w->owner->env) / NS_PER_SECOND;
+}
+
+/* Returns whether the response is valid by a clock that is close to this server's. */
+static bool is_current(const struct staple_watch *w, const struct ocsp_response *a)
+{
+    const int64_t now = unix_now(w), skew = w->owner->skew_s;
+    return (a->until == 0 || a->until >= now - skew) && a->since <= now + skew;
 }
 
 static bool load_saved_response(struct staple_watch *w)
@@ -156,7 +157,7 @@ static bool load_saved_response(struct staple_watch *w)
     ssize_t n = fd < 0 ? 0 : read(fd, der, OCSP_RESPONSE_MAX);
     slice answer = slice_make(der, n > 0 ? (size_t)n : 0);
     bool ok = n > 0 && ocsp_read(answer, w->cert, w->issuer, &w->answer, w->err) == OCSP_OK &&
-              is_current(&w->answer, unix_now(w)) && net_staple_set(w->staple, answer);
+              is_current(w, &w->answer) && net_staple_set(w->staple, answer);
     if (fd >= 0)
         close(fd);
     free(der);
@@ -193,7 +194,7 @@ static bool fetch(struct staple_watch *w)
     struct ocsp_response a;
     if (ocsp_read(answer, w->cert, w->issuer, &a, why) != OCSP_OK) {
         snprintf(w->err, sizeof w->err, "failed to get remote status: %s", why);
-    } else if (!is_current(&a, unix_now(w))) {
+    } else if (!is_current(w, &a)) {
         char text[TIME_TEXT_MAX];
         bool past = a.since <= unix_now(w);
         time_text((past ? a.until : a.since) * NS_PER_SECOND, text);

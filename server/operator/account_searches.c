@@ -71,7 +71,7 @@ static void run_load(struct jwt_account_task *task, struct jwt_account_work *w)
     bool may_use = q->jwt != NULL && q->resolver == resolver_kind(w->resolver);
     if (resolver_has(w->resolver, account)) {
         q->found = jwt_account_set_refresh(w->set, w->resolver, account, w->now, why);
-    } else if (may_use && !resolver_has_deleted(w->resolver, q->jwt) &&
+    } else if (may_use && resolver_superseded(w->resolver, q->jwt) == NULL &&
                jwt_account_set_put(w->set, q->jwt, w->now) == NULL) {
         jwt_account_set_load_exporters(w->set, w->resolver, account, w->now);
         q->found = true;
@@ -145,7 +145,7 @@ static struct account_search *new_search(struct account_searches *s, slice accou
         (background && s->background == ACCOUNT_SEARCHES_BACKGROUND_MAX))
         return NULL;
     struct account_search *q = must_calloc(1, sizeof *q);
-    assert(account.len == CODEC_NKEY_PUBLIC);
+    assert(account.len <= NKEY_ID_MAX);
     if (s->all.count == 0)
         env_random(s->host->env, &s->all.seed, sizeof s->all.seed);
     memcpy(q->account, account.ptr, account.len);

@@ -36,7 +36,7 @@ enum account_search_state { SEARCH_ASKING, SEARCH_FETCHED, SEARCH_LOADING, SEARC
 
 struct account_search {
     struct table_item item; /* Must be the first member. Its key is `account`. */
-    char account[CODEC_NKEY_PUBLIC + 1];
+    char account[NKEY_ID_MAX + 1];
     enum account_need need; /* it can become more urgent at any time */
 
     /* The source may write these until it calls account_search_finish. */

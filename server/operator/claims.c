@@ -227,17 +227,43 @@ static void run_sync(struct jwt_account_task *task, struct jwt_account_work *w)
         resolver_hash(w->resolver, s->hash);
 }
 
+/* A queue group prefers members in its own cluster, which may all have missed the same push. So the request
+ * also goes to one other cluster or to the hub. */
+static void send_to_other_cluster(struct claims *c, slice reply, slice hash)
+{
+    struct delivery_frame to = {.groups = &SLICE_LIT(CLAIMS_PACK_QUEUE), .group_count = 1};
+    struct message m = {.subject = SLICE_LIT(CLAIMS_PACK_SUBJECT), .reply = reply, .data = hash};
+    struct message_sizes sizes;
+    uint32_t seen = 0;
+    const struct sublist_result *r = delivery_match(c->delivery, c->account, m.subject);
+    for (uint32_t i = 0; i < r->group_count; i++) {
+        for (uint32_t k = 0; slice_eq(r->groups[i].queue, to.groups[0]) && k < r->groups[i].count; k++) {
+            const struct sub *s = r->groups[i].members[k];
+            struct delivery_peer *peer = (struct delivery_peer *)s->target;
+            if (delivery_kind(s) >= DELIVERY_ROUTE && peer->behind == NULL &&
+                (peer->kind == DELIVERY_GATEWAY || peer->spoke) && delivery_random(c->delivery) % ++seen == 0)
+                to.peer = peer;
+        }
+    }
+    message_sizes(&m, &sizes);
+    if (to.peer != NULL)
+        c->delivery->ops[to.peer->kind]->send(c->delivery, &(struct origin){.from = FROM_INTERNAL},
+                                              c->account, &to, &m);
+}
+
 /* Publishes a PACK request with the hash of this resolver's JWTs. A server whose hash differs replies with
- * its JWTs. */
+ * its JWTs and deletions. */
 static void send_sync(struct jwt_account_task *task)
 {
     struct sync *s = (struct sync *)task;
     struct claims *c = s->claims;
     char reply[CLAIMS_INBOX_MAX + 4];
     snprintf(reply, sizeof reply, "%s" CLAIMS_PACK_INBOX, c->inbox);
-    if (s->ready && c->account != NULL)
-        claims_send(c, SLICE_LIT("$SYS.REQ.CLAIMS.PACK"), slice_str(reply),
-                    slice_make(s->hash, sizeof s->hash), NULL);
+    if (s->ready && c->account != NULL) {
+        const slice hash = slice_make(s->hash, sizeof s->hash);
+        claims_send(c, SLICE_LIT(CLAIMS_PACK_SUBJECT), slice_str(reply), hash, NULL);
+        send_to_other_cluster(c, slice_str(reply), hash);
+    }
     free(s);
 }
 
@@ -315,8 +341,7 @@ static bool subscribe(struct claims *c)
         {"$SYS.REQ.CLAIMS.DELETE", "", CLAIMS_DELETE, FOLDER},
         {inbox, "", CLAIMS_REPLY, FOLDER},
         {"$SYS.REQ.ACCOUNT.*.CLAIMS.LOOKUP", "", CLAIMS_LOOKUP, FULL},
-        {"$SYS.REQ.CLAIMS.PACK", "responder", CLAIMS_PACK, FULL},
-        {CLAIMS_DELETIONS_SUBJECT, "", CLAIMS_DELETIONS, FULL},
+        {CLAIMS_PACK_SUBJECT, CLAIMS_PACK_QUEUE, CLAIMS_PACK, FULL},
     };
     _Static_assert(sizeof wanted / sizeof wanted[0] == CLAIMS_SUBS, "each has a place in `subs`");
     int mine = ALL | (c->resolver.kind == OPT_RESOLVER_FULL    ? FOLDER | FULL

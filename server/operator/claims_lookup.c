@@ -66,11 +66,13 @@ static void on_timeout(void *ctx)
 
 uint32_t claims_request_jwt(struct claims *c, slice account)
 {
-    char subject[128], reply[CLAIMS_INBOX_MAX + CODEC_NKEY_PUBLIC];
+    char subject[40 + NKEY_ID_MAX], reply[CLAIMS_INBOX_MAX + NKEY_ID_MAX];
     uint32_t receivers;
     snprintf(subject, sizeof subject, "$SYS.REQ.ACCOUNT.%.*s.CLAIMS.LOOKUP", LOG_SLICE(account));
     snprintf(reply, sizeof reply, "%s%.*s", c->inbox, LOG_SLICE(account));
-    claims_send(c, slice_str(subject), slice_str(reply), SLICE_EMPTY, &receivers);
+    claims_send(c, slice_str(subject), slice_str(reply),
+                c->resolver.kind == OPT_RESOLVER_CACHE ? SLICE_LIT(CLAIMS_WANTS_DELETION) : SLICE_EMPTY,
+                &receivers);
     return receivers;
 }
 
@@ -98,7 +100,7 @@ static void on_empty_reply(struct claims_lookup *l)
     pending_arm(&l->pending, loop, loop->now + STRAGGLERS_NS, on_timeout);
 }
 
-/* Handles a reply, whose subject ends in an account, CLAIMS_PACK_INBOX or CLAIMS_DELETIONS_INBOX. A JWT is
+/* Handles a reply, whose subject ends in an account or CLAIMS_PACK_INBOX. A JWT is
  * processed even if no lookup waits for it, because a second server may have a newer one than the first. */
 void claims_on_reply(struct claims *c, const struct internal_msg *reply)
 {
@@ -110,9 +112,8 @@ void claims_on_reply(struct claims *c, const struct internal_msg *reply)
         read_jwt(c, end_lookup(l), reply->data, c->resolver.kind);
     if (l != NULL || reply->data.len == 0)
         return;
-    enum claims_tag tag = slice_eq_str(id, CLAIMS_DELETIONS_INBOX) ? CLAIMS_DELETED : CLAIMS_REPLY;
-    struct claims_call *call =
-        claims_call_new(c, tag, id.len == CODEC_NKEY_PUBLIC ? id : SLICE_EMPTY, reply->data, SLICE_EMPTY);
+    struct claims_call *call = claims_call_new(
+        c, CLAIMS_REPLY, nkey_is_id(id, CODEC_NKEY_ACCOUNT) ? id : SLICE_EMPTY, reply->data, SLICE_EMPTY);
     if (call != NULL && !jwt_accounts_submit(c->jwt_accounts, &call->task))
         free(call); /* The next synchronization delivers the dropped data again. */
 }

@@ -3,7 +3,7 @@
  *    claims.c         receives requests and sends replies, on the first loop
  *    claims_update.c  executes a request, in a job
  *    claims_lookup.c  fetches JWTs from other servers or an account server
- *    claims_refresh.c requests the deletions and updates that this server has missed */
+ *    claims_refresh.c requests the updates and deletions that a cache has missed */
 #ifndef SERVER_CLAIMS_PRIVATE_H
 #define SERVER_CLAIMS_PRIVATE_H
 
@@ -21,18 +21,16 @@ enum claims_tag {
     CLAIMS_LIST,
     CLAIMS_LOOKUP,
     CLAIMS_PACK,
-    CLAIMS_DELETIONS, /* a request for the records of deletions.h */
-    CLAIMS_REPLY,     /* a reply to a request of this server */
-    CLAIMS_DELETED,   /* a reply with such records; it arrives as CLAIMS_REPLY */
+    CLAIMS_REPLY, /* a reply to a request of this server */
 };
-enum { CLAIMS_SUBS = 9, CLAIMS_INBOX_MAX = 48, CLAIMS_HASH_TEXT = 17 };
+enum { CLAIMS_SUBS = 8, CLAIMS_INBOX_MAX = 48 };
 
-/* Only midge servers use it. The request holds the sender's deletions_hash. A full resolver whose own differs
- * replies with its records, one line in each message. */
-#define CLAIMS_DELETIONS_SUBJECT "$SYS.REQ.CLAIMS.DELETIONS"
-/* The last tokens of reply subjects. */
-#define CLAIMS_DELETIONS_INBOX "DELETIONS"
-#define CLAIMS_PACK_INBOX      "PACK"
+#define CLAIMS_PACK_SUBJECT "$SYS.REQ.CLAIMS.PACK"
+#define CLAIMS_PACK_QUEUE   "responder"
+#define CLAIMS_PACK_INBOX   "PACK" /* The last token of the reply subject. */
+/* The payload of a lookup whose sender also reads the line -ACCOUNT|REQUEST of a deleted account. The Go
+ * server ignores it. */
+#define CLAIMS_WANTS_DELETION "-"
 
 struct claims {
     struct internal_sub box; /* Must be the first member. */
@@ -74,7 +72,7 @@ struct claims_call {
     slice account, data, reply;      /* in `bytes` */
     /* The result is a status, in `about`, `message` and `error`. `error` is empty on success. */
     bool told;
-    char about[CODEC_NKEY_PUBLIC + 1];
+    char about[NKEY_ID_MAX + 1];
     char message[256], error[JWT_ERROR_MAX];
     /* The result if `told` is false: a list of texts, each preceded by its length. */
     struct codec_out texts;
@@ -106,8 +104,6 @@ void claims_fetch(struct account_source *s, struct account_search *q);
 void claims_start_fetches(struct account_source *s);
 /* Schedules the first round of claims_refresh.c, which then repeats itself on the timer `refresh`. */
 void claims_refresh_soon(struct claims *c);
-/* [any thread] Formats a deletions_hash as the hex text that requests carry. */
-slice claims_hash_text(uint64_t hash, char text[CLAIMS_HASH_TEXT]);
 /* Handles the reply to a lookup, or the JWTs that another full resolver sends to synchronize. */
 void claims_on_reply(struct claims *c, const struct internal_msg *l);
 /* Fails all lookups, and the fetches that have not started. */

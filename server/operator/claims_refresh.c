@@ -1,13 +1,8 @@
 /* Catches up on what a directory resolver missed while its server was down or cut off.
  *
- * A round requests the deletions that the full resolvers know of. A cache then requests the JWT of every
- * loaded account, REFRESH_BATCH at a time; a full resolver gets those by its own synchronization. */
+ * A round first checks that a full resolver can be reached. A cache then requests the JWT or deletion of
+ * every loaded account, REFRESH_BATCH at a time; a full resolver gets those by its own synchronization. */
 #include "server/operator/claims_private.h"
-
-#include "base/must.h"
-
-#include <stdio.h>
-#include <stdlib.h>
 
 /* The delay of the first round. It doubles while no server receives the request. */
 #define FIRST_NS     INT64_C(250000000)
@@ -16,13 +11,6 @@
 #define ROUND_NS     INT64_C(60000000000)
 
 enum { REFRESH_BATCH = 64 };
-
-struct refresh {
-    struct jwt_account_task task; /* Must be the first member. */
-    struct claims *claims;
-    uint64_t hash;
-    bool ready;
-};
 
 static void begin_round(void *ctx);
 
@@ -41,26 +29,12 @@ static void request_batch(void *ctx)
         a = accounts_at(t, c->refreshed++);
         if (a == NULL)
             break;
-        if (a->name.len == CODEC_NKEY_PUBLIC)
+        if (nkey_is_id(a->name, CODEC_NKEY_ACCOUNT))
             claims_request_jwt(c, a->name);
     }
     int64_t interval = c->resolver.interval_ns > 0 ? c->resolver.interval_ns : ROUND_NS;
     interval = interval < BATCH_NS ? BATCH_NS : interval > ROUND_NS ? ROUND_NS : interval;
     arm(c, a != NULL ? BATCH_NS : interval, a != NULL ? request_batch : begin_round);
-}
-
-static void retry_round(struct claims *c)
-{
-    c->refresh_retry = c->refresh_retry < RETRY_MAX_NS / 2 ? 2 * c->refresh_retry : RETRY_MAX_NS;
-    arm(c, c->refresh_retry, begin_round);
-}
-
-static void hash_deletions(struct jwt_account_task *task, struct jwt_account_work *w)
-{
-    struct refresh *r = (struct refresh *)task;
-    r->ready = w->resolver != NULL;
-    if (r->ready)
-        r->hash = deletions_hash(resolver_deletions(w->resolver));
 }
 
 /* Warns once that no full resolver receives the requests. That is normal for a single server, and for the
@@ -77,26 +51,14 @@ static void warn_of_isolation(struct claims *c)
                           "admits users whose revocation it has missed");
 }
 
-static void request_deletions(struct jwt_account_task *task)
+static void begin_round(void *ctx)
 {
-    struct refresh r = *(struct refresh *)task;
-    struct claims *c = r.claims;
-    char reply[CLAIMS_INBOX_MAX + sizeof CLAIMS_DELETIONS_INBOX], hash[CLAIMS_HASH_TEXT];
-    uint32_t receivers = 0;
-    free(task);
-    if (!claims_has_directory(c))
-        return;
-    snprintf(reply, sizeof reply, "%s" CLAIMS_DELETIONS_INBOX, c->inbox);
-    if (r.ready)
-        claims_send(c, SLICE_LIT(CLAIMS_DELETIONS_SUBJECT), slice_str(reply), claims_hash_text(r.hash, hash),
-                    &receivers);
-    /* Go servers answer only lookups. */
-    if (receivers == 0 && c->resolver.kind == OPT_RESOLVER_CACHE)
-        receivers = claims_request_jwt(c, c->account->name);
-    if (receivers == 0) {
-        if (r.ready)
-            warn_of_isolation(c);
-        retry_round(c);
+    struct claims *c = ctx;
+    net_enter(c->loop);
+    if (claims_request_jwt(c, c->account->name) == 0) {
+        warn_of_isolation(c);
+        c->refresh_retry = c->refresh_retry < RETRY_MAX_NS / 2 ? 2 * c->refresh_retry : RETRY_MAX_NS;
+        arm(c, c->refresh_retry, begin_round);
         return;
     }
     c->refresh_retry = FIRST_NS;
@@ -105,25 +67,8 @@ static void request_deletions(struct jwt_account_task *task)
     request_batch(c);
 }
 
-static void begin_round(void *ctx)
-{
-    struct claims *c = ctx;
-    struct refresh *r = must_calloc(1, sizeof *r);
-    *r = (struct refresh){.task = {.run = hash_deletions, .done = request_deletions}, .claims = c};
-    if (jwt_accounts_submit(c->jwt_accounts, &r->task))
-        return;
-    free(r);
-    retry_round(c);
-}
-
 void claims_refresh_soon(struct claims *c)
 {
     c->refresh_retry = FIRST_NS;
     arm(c, FIRST_NS, begin_round);
-}
-
-slice claims_hash_text(uint64_t hash, char text[CLAIMS_HASH_TEXT])
-{
-    snprintf(text, CLAIMS_HASH_TEXT, "%016llx", (unsigned long long)hash);
-    return slice_str(text);
 }

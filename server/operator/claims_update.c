@@ -3,6 +3,7 @@
 #include "server/operator/claims_private.h"
 
 #include "account/claimed.h"
+#include "base/hash.h"
 #include "identity/check.h"
 #include "server/operator/jwt_account_demands_private.h"
 #include <stdio.h>
@@ -12,7 +13,7 @@ __attribute__((format(printf, 4, 5))) static void set_status(struct claims_call 
                                                              const char *message, const char *fmt, ...)
 {
     va_list args;
-    snprintf(c->about, sizeof c->about, "%.*s", LOG_SLICE(slice_first(about, CODEC_NKEY_PUBLIC)));
+    snprintf(c->about, sizeof c->about, "%.*s", LOG_SLICE(slice_first(about, NKEY_ID_MAX)));
     snprintf(c->message, sizeof c->message, "%s", message);
     c->told = true;
     if (fmt == NULL)
@@ -71,35 +72,12 @@ static bool is_dir_resolver(const struct jwt_account_work *w)
            resolver_kind(w->resolver) == OPT_RESOLVER_CACHE;
 }
 
-/* Returns whether a strict operator has signed the JWT with its identity key. Such an operator must sign
- * accounts with a signing key. */
-static bool breaks_strict_signing(const struct claims *c, const struct jwt *t)
-{
-    const struct opt_operator *o = &settings_options(client_settings(c->host))->operator;
-    return o->operator_count > 0 && o->operators[0]->operator.strict &&
-                                    slice_eq(o->operators[0]->subject, t->issuer);
-}
+#define UNTRUSTED "account JWT issuer is not trusted"
 
-/* Undoes the account's deletion after a push, provided that a trusted operator has signed the JWT. */
-static void restore(const struct jwt_account_work *w, const struct jwt *t)
+static bool is_older_than_loaded(const struct jwt_account_work *w, slice account, int64_t issued)
 {
-    if (trust_has(w->set->trust, t->issuer))
-        deletions_restore(resolver_deletions(w->resolver), t->subject);
-}
-
-#define UNTRUSTED "not signed by a trusted operator, so the account keeps its present JWT"
-
-/* Returns whether saving the JWT would lock its account out at the next start. */
-static bool displaces_trusted(const struct jwt_account_work *w, const struct jwt *t)
-{
-    char err[RESOLVER_ERROR_MAX];
-    if (!is_dir_resolver(w) || trust_has(w->set->trust, t->issuer))
-        return false;
-    struct jwt *kept = resolver_load(w->resolver, t->subject, w->now, err);
-    bool trusted =
-        kept != NULL ? trust_has(w->set->trust, kept->issuer) : resolver_has(w->resolver, t->subject);
-    jwt_unref(kept);
-    return trusted;
+    const struct jwt *loaded = jwt_account_set_find(w->set, account);
+    return loaded != NULL && loaded->issued > issued;
 }
 
 static void update(struct claims_call *c, struct jwt_account_work *w, struct jwt *t)
@@ -111,27 +89,23 @@ static void update(struct claims_call *c, struct jwt_account_work *w, struct jwt
     check_jwt(&check, t);
     if (c->account.len > 0 && !slice_eq(c->account, t->subject)) {
         set_status(c, c->account, say->error, "subject does not match jwt content");
-    } else if (breaks_strict_signing(c->claims, t)) {
-        set_status(c, t->subject, say->error, "operator requires issuer to be a signing key");
+    } else if (!trust_vouches_now(w->set->trust, t, w->now)) {
+        set_status(c, t->subject, say->error, UNTRUSTED);
     } else if (say->skipped != NULL && jwt_account_set_find(w->set, t->subject) == NULL &&
                !(is_dir_resolver(w) && resolver_has(w->resolver, t->subject))) {
-        restore(w, t);
         set_status(c, t->subject, say->skipped, NULL);
     } else if (check.blocking > 0 && is_dir_resolver(w)) {
         set_status(c, t->subject, say->invalid, "validation errors: [%.1000s]", check.text);
     } else if (is_dir_resolver(w) && !claimed_mappings_check(t, mapping)) {
         set_status(c, t->subject, say->invalid, "%s", mapping);
-    } else if (displaces_trusted(w, t)) {
-        set_status(c, t->subject, say->invalid, UNTRUSTED);
+    } else if (is_older_than_loaded(w, t->subject, t->issued)) {
+        set_status(c, t->subject, say->error, RESOLVER_OLDER);
     } else if (untimely != NULL && is_dir_resolver(w) && resolver_has(w->resolver, t->subject)) {
         set_status(c, t->subject, say->invalid, "%s, so the account keeps its present JWT", untimely);
     } else {
-        /* A directory resolver saves even a new account that it cannot use yet, because its operator may
-         * become trusted later. */
+        /* A directory resolver saves even a new account that is not valid yet. */
         const char *why = is_dir_resolver(w) ? resolver_save(w->resolver, c->data, t, false, w->now) : NULL;
         const char *unused = why == NULL ? apply_jwt(w, t) : NULL;
-        if (why == NULL)
-            restore(w, t);
         if (unused != NULL)
             log_err(c->claims->host->log, "Account [%.*s] is not updated: %s", LOG_SLICE(t->subject), unused);
         if (unused == NULL && why == NULL && !is_dir_resolver(w))
@@ -178,20 +152,22 @@ static bool names_accounts(slice json)
            slice_starts(request.accounts, SLICE_LIT("["));
 }
 
-static const char *delete_request_error(const struct claims *c, const struct jwt *t,
-                                        struct codec_json_strings *accounts)
+static const char *delete_request_error(const struct claims *c, const struct jwt_account_work *w,
+                                        const struct jwt *t, struct codec_json_strings *accounts)
 {
     const struct options *o = settings_options(client_settings(c->host));
     if (!o->operator.resolver.allow_delete && o->operator.resolver.kind != OPT_RESOLVER_CACHE)
         return "delete must be enabled in server config";
     if (!slice_eq(t->issuer, t->subject))
         return "not self signed";
-    if (!trust_has(accounts_trust(accounts_now(&c->host->accounts)), t->issuer))
+    if (!trust_vouches_now(w->set->trust, t, w->now))
         return "not trusted";
+    if (t->not_before > w->now)
+        return "delete claim is not yet valid";
     if (accounts->count == 0 && !names_accounts(t->generic.json))
         return "malformed request";
     for (size_t i = 0; i < accounts->count; i++) {
-        if (!codec_nkey_is(accounts->items[i], CODEC_NKEY_ACCOUNT))
+        if (!nkey_is_id(accounts->items[i], CODEC_NKEY_ACCOUNT))
             return "malformed request";
         if (slice_eq(accounts->items[i], o->system_account))
             return "not allowed to delete system account";
@@ -221,7 +197,8 @@ struct delete_request {
 
 /* Parses and verifies a delete request into *r. Returns NULL, or why the request is refused. The caller calls
  * free_request in either case. */
-static const char *read_request(const struct claims *c, slice text, struct delete_request *r)
+static const char *read_request(const struct claims *c, const struct jwt_account_work *w, slice text,
+                                struct delete_request *r)
 {
     size_t room = 8 * text.len + 64;
     *r = (struct delete_request){.memory = malloc(room)};
@@ -231,7 +208,7 @@ static const char *read_request(const struct claims *c, slice text, struct delet
     r->text = jwt_text_new(text);
     if (r->text == NULL || r->memory == NULL)
         return "out of memory";
-    /* The signature's base64 may contain line breaks, which a line of deletions.h may not. */
+    /* The signature's base64 may contain line breaks, which a line of a pack may not. */
     r->text->len = 0;
     for (size_t i = 0; i < text.len; i++) {
         if (text.ptr[i] > ' ')
@@ -240,7 +217,7 @@ static const char *read_request(const struct claims *c, slice text, struct delet
     struct codec_arena arena = codec_arena_on(r->memory, room);
     if (!read_accounts(r->jwt->generic.json, &r->accounts, &arena))
         return "malformed request";
-    return delete_request_error(c, r->jwt, &r->accounts);
+    return delete_request_error(c, w, r->jwt, &r->accounts);
 }
 
 static void free_request(struct delete_request *r)
@@ -250,36 +227,37 @@ static void free_request(struct delete_request *r)
     free(r->memory);
 }
 
-/* Deletes one account and records that. Returns false if its file could not be removed. */
-static bool delete_account(struct jwt_account_work *w, const struct delete_request *r, slice account)
+/* Deletes one account and records that. Returns NULL, or why the account stays. */
+static const char *delete_account(struct jwt_account_work *w, const struct delete_request *r, slice account)
 {
-    const struct jwt *loaded = jwt_account_set_find(w->set, account);
-    int64_t cutoff = resolver_issued(w->resolver, account);
-    cutoff = r->jwt->issued > cutoff ? r->jwt->issued : cutoff;
-    cutoff = loaded != NULL && loaded->issued > cutoff ? loaded->issued : cutoff;
-    w->changed = jwt_account_set_remove(w->set, account) || w->changed;
-    return resolver_remove(w->resolver, account) &&
-           deletions_add(resolver_deletions(w->resolver), account, cutoff, r->text);
+    const char *why =
+        is_older_than_loaded(w, account, r->jwt->issued)
+            ? RESOLVER_REISSUED
+            : resolver_delete(w->resolver, account, slice_make(r->text->bytes, r->text->len), r->jwt->issued);
+    w->changed |= why == NULL && jwt_account_set_remove(w->set, account);
+    return why;
 }
 
 static void run_delete(struct claims_call *c, struct jwt_account_work *w)
 {
-    char message[160];
+    char message[96 + NKEY_ID_MAX];
     struct delete_request r;
-    const char *why = read_request(c->claims, c->data, &r);
+    const char *why = read_request(c->claims, w, c->data, &r);
     size_t done = 0, all = r.accounts.count;
-    for (size_t i = 0; why == NULL && i < all; i++)
-        done += delete_account(w, &r, r.accounts.items[i]);
+    if (why == NULL && r.jwt->expires > 0 && r.jwt->expires <= w->now)
+        why = "delete claim is expired";
     if (why != NULL) {
         snprintf(message, sizeof message, "delete accounts request by %.*s failed",
-                 LOG_SLICE(r.jwt == NULL ? SLICE_EMPTY : slice_first(r.jwt->subject, 100)));
+                 LOG_SLICE(r.jwt == NULL ? SLICE_EMPTY : slice_first(r.jwt->subject, NKEY_ID_MAX)));
     } else {
+        for (size_t i = 0; i < all; i++) {
+            const char *fault = delete_account(w, &r, r.accounts.items[i]);
+            done += fault == NULL;
+            why = fault != NULL ? fault : why;
+        }
         snprintf(message, sizeof message,
                  done == all ? "deleted %zu accounts" : "deleted %zu accounts, failed for %zu", done,
                  all - done);
-        why = resolver_flush(w->resolver) < 0 ? "the deletion could not be recorded"
-              : done < all                    ? "their files could not be removed"
-                                              : NULL;
     }
     set_status(c, SLICE_EMPTY, message, why == NULL ? NULL : "%s", why);
     free_request(&r);
@@ -296,54 +274,86 @@ static bool names(const struct delete_request *r, slice account)
     return false;
 }
 
-/* Removes the account from the directory and the set, as far as its record covers their JWTs. */
-static void apply_deletion(struct jwt_account_work *w, slice account)
-{
-    const struct jwt *loaded = jwt_account_set_find(w->set, account);
-    if (loaded != NULL && resolver_has_deleted(w->resolver, loaded))
-        w->changed = jwt_account_set_remove(w->set, account) || w->changed;
-    if (!resolver_has(w->resolver, account) ||
-        !deletions_cover(resolver_deletions(w->resolver), account, resolver_issued(w->resolver, account)))
-        return;
-    if (resolver_remove(w->resolver, account))
-        log_inf(w->set->log, "Account [%.*s] is deleted, as on another server", LOG_SLICE(account));
-    else
-        log_err(w->set->log, "Account [%.*s] is deleted, but its file could not be removed",
-                LOG_SLICE(account));
-}
-
-static void run_deleted(struct claims_call *c, struct jwt_account_work *w)
+/* The request may have expired since the other server has executed it. */
+static void take_deletion(struct claims_call *c, struct jwt_account_work *w, slice account, slice text)
 {
     struct delete_request r;
-    slice line = c->data;
-    const char *why = read_request(c->claims, deletions_read_request(&line), &r);
-    struct deletion e = {.request = r.text};
+    const bool had = resolver_has(w->resolver, account);
+    if (!had && resolver_kind(w->resolver) == OPT_RESOLVER_CACHE && !slice_eq(c->account, account) &&
+        jwt_account_set_find(w->set, account) == NULL)
+        return;
+    const char *why = read_request(c->claims, w, text, &r);
+    if (why == NULL)
+        why = !names(&r, account)                                         ? "the request does not name it"
+              : resolver_is_restored(w->resolver, account, r.jwt->issued) ? "it was restored since"
+                                                                          : delete_account(w, &r, account);
     if (why != NULL)
-        log_dbg(w->set->log, "Ignoring another server's deletion of accounts: %s", why);
-    while (why == NULL && is_dir_resolver(w) && deletions_read_record(&line, &e)) {
-        slice account = slice_make(e.account, sizeof e.account);
-        if (names(&r, account) && deletions_merge(resolver_deletions(w->resolver), &e))
-            apply_deletion(w, account);
-    }
+        log_dbg(w->set->log, "Ignoring another server's deletion of account [%.*s]: %s",
+                LOG_SLICE(slice_first(account, NKEY_ID_MAX)), why);
+    else if (had)
+        log_inf(w->set->log, "Account [%.*s] is deleted, as on another server", LOG_SLICE(account));
     free_request(&r);
 }
 
-static void run_deletions(struct claims_call *c, struct jwt_account_work *w)
+/* ---- lookup, pack and list requests ---- */
+
+/* Appends the line ACCOUNT|TEXT after the prefix, if there is a text, and frees that. Returns whether it did.
+ */
+static bool put_line(struct claims_call *c, slice prefix, slice account, uint8_t *text, size_t len)
 {
-    char hash[CLAIMS_HASH_TEXT];
-    const struct deletions *d = resolver_deletions(w->resolver);
-    struct codec_out line = {.grow = c->texts.grow};
-    if (slice_eq(c->data, claims_hash_text(deletions_hash(d), hash)))
-        return;
-    for (size_t at = 0; at < d->count; line.len = 0) {
-        deletions_write_line(d, &at, &line);
-        if (codec_out_ok(&line))
-            claims_put_text(c, codec_out_slice(&line));
-    }
-    free(line.ptr);
+    const uint32_t all = (uint32_t)(prefix.len + account.len + 1 + len);
+    const slice parts[] = {slice_make(&all, sizeof all), prefix, account, SLICE_LIT("|"),
+                           slice_make(text, len)};
+    const bool has_text = text != NULL && len > 0;
+    for (size_t i = 0; has_text && i < sizeof parts / sizeof parts[0]; i++)
+        codec_out_put(&c->texts, parts[i]);
+    free(text);
+    return has_text;
 }
 
-/* ---- lookup, pack and list requests ---- */
+static bool put_deletion(struct claims_call *c, const struct resolver *r, slice account)
+{
+    size_t len = 0;
+    uint8_t *text = resolver_deletion(r, account, &len);
+    return put_line(c, SLICE_LIT("-"), account, text, len);
+}
+
+/* Each line of a deletion repeats its whole request. So a pack has at most DELETED_BYTES_MAX of them, and
+ * they begin at an account that changes with the time. */
+#define DELETED_BYTES_MAX ((size_t)16 << 20)
+
+struct packing {
+    struct claims_call *call;
+    const struct resolver *resolver;
+    size_t seen, first, end;
+};
+
+static void count_deletion(void *ctx, slice account)
+{
+    (void)account;
+    ((struct packing *)ctx)->end++;
+}
+
+static void pack_deletion(void *ctx, slice account)
+{
+    struct packing *p = ctx;
+    if (p->seen >= p->first && p->seen < p->end && p->call->texts.len < DELETED_BYTES_MAX &&
+        !resolver_has(p->resolver, account))
+        put_deletion(p->call, p->resolver, account);
+    p->seen++;
+}
+
+static void pack_deletions(struct claims_call *c, const struct jwt_account_work *w)
+{
+    struct packing all = {.call = c, .resolver = w->resolver};
+    resolver_each_deleted(w->resolver, count_deletion, &all);
+    if (all.end == 0)
+        return;
+    struct packing before = all;
+    all.first = before.end = hash_bytes(slice_make(&w->now, sizeof w->now), 0) % all.end;
+    resolver_each_deleted(w->resolver, pack_deletion, &all);
+    resolver_each_deleted(w->resolver, pack_deletion, &before);
+}
 
 static void run_lookup(struct claims_call *c, struct jwt_account_work *w)
 {
@@ -351,8 +361,15 @@ static void run_lookup(struct claims_call *c, struct jwt_account_work *w)
     if (!codec_nkey_is(c->account, CODEC_NKEY_ACCOUNT))
         return; /* An invalid key gets no reply. */
     uint8_t *text = resolver_text(w->resolver, c->account, &len);
-    claims_put_text(c, slice_make(text, len));
+    if (text != NULL || !slice_eq_str(c->data, CLAIMS_WANTS_DELETION) ||
+        !put_deletion(c, w->resolver, c->account))
+        claims_put_text(c, slice_make(text, len));
     free(text);
+    /* A cache asks for the system account in each round, and so learns of the accounts that it has not
+     * loaded. */
+    if (slice_eq_str(c->data, CLAIMS_WANTS_DELETION) &&
+        slice_eq(c->account, settings_options(client_settings(c->claims->host))->system_account))
+        pack_deletions(c, w);
 }
 
 static void run_pack(struct claims_call *c, struct jwt_account_work *w)
@@ -360,18 +377,12 @@ static void run_pack(struct claims_call *c, struct jwt_account_work *w)
     uint8_t hash[JWT_HASH];
     resolver_hash(w->resolver, hash);
     bool same = c->data.len == sizeof hash && memcmp(c->data.ptr, hash, sizeof hash) == 0;
+    if (!same)
+        pack_deletions(c, w);
     for (size_t i = 0; !same && i < resolver_count(w->resolver); i++) {
-        slice account = resolver_at(w->resolver, i);
         size_t len = 0;
-        uint8_t *text = resolver_text(w->resolver, account, &len);
-        uint32_t all = (uint32_t)(account.len + 1 + len);
-        if (len > 0) {
-            codec_out_put(&c->texts, slice_make(&all, sizeof all));
-            codec_out_put(&c->texts, account);
-            codec_out_byte(&c->texts, '|');
-            codec_out_put(&c->texts, slice_make(text, len));
-        }
-        free(text);
+        uint8_t *text = resolver_text(w->resolver, resolver_at(w->resolver, i), &len);
+        put_line(c, SLICE_EMPTY, resolver_at(w->resolver, i), text, len);
     }
     claims_put_text(c, SLICE_EMPTY);
 }
@@ -390,7 +401,9 @@ static void run_list(struct claims_call *c, struct jwt_account_work *w)
 static struct jwt *keep_newest(const struct jwt_account_work *w, slice text, struct jwt *t,
                                char err[JWT_ERROR_MAX])
 {
-    const char *why = displaces_trusted(w, t) ? UNTRUSTED : resolver_save(w->resolver, text, t, true, w->now);
+    const char *why = !trust_vouches_now(w->set->trust, t, w->now)
+                          ? UNTRUSTED
+                          : resolver_save(w->resolver, text, t, true, w->now);
     struct jwt *newest = NULL;
     if (why != NULL)
         snprintf(err, JWT_ERROR_MAX, "%s", why);
@@ -406,7 +419,7 @@ static struct jwt *keep_newest(const struct jwt_account_work *w, slice text, str
 static bool is_outdated(const struct jwt_account_work *w, const struct jwt *t)
 {
     const struct jwt *loaded = jwt_account_set_find(w->set, t->subject);
-    if (resolver_has_deleted(w->resolver, t))
+    if (!resolver_keeps(w->resolver, t) && resolver_superseded(w->resolver, t) != NULL)
         return true;
     return resolver_kind(w->resolver) == OPT_RESOLVER_CACHE && loaded != NULL &&
            (loaded->issued > t->issued || memcmp(loaded->hash, t->hash, sizeof t->hash) == 0);
@@ -418,7 +431,7 @@ static void take_reply(struct claims_call *c, struct jwt_account_work *w, slice 
     char err[JWT_ERROR_MAX] = "";
     struct jwt *t = jwt_read_kind(text, JWT_ACCOUNT, err);
     const char *why = t == NULL ? err : !slice_eq(t->subject, account) ? "account validation failed" : NULL;
-    if (why == NULL && is_outdated(w, t)) {
+    if (why == NULL && is_dir_resolver(w) && is_outdated(w, t)) {
         jwt_unref(t);
         return;
     }
@@ -436,7 +449,7 @@ static void take_reply(struct claims_call *c, struct jwt_account_work *w, slice 
     jwt_unref(t);
 }
 
-/* The data is a JWT, or lines of KEY|JWT. */
+/* The data is a JWT, or lines of ACCOUNT|JWT and -ACCOUNT|REQUEST. */
 static void run_peer_reply(struct claims_call *c, struct jwt_account_work *w)
 {
     /* A late answer must not add an account from a resolver that a reload has replaced. */
@@ -448,7 +461,9 @@ static void run_peer_reply(struct claims_call *c, struct jwt_account_work *w)
         const uint8_t *bar = line.len == 0 ? NULL : memchr(line.ptr, '|', line.len);
         slice text = bar == NULL ? line : slice_from(line, (size_t)(bar - line.ptr) + 1);
         slice account = bar == NULL ? c->account : slice_first(line, (size_t)(bar - line.ptr));
-        if (line.len > 0)
+        if (slice_starts(account, SLICE_LIT("-")) && is_dir_resolver(w))
+            take_deletion(c, w, slice_from(account, 1), text);
+        else if (line.len > 0)
             take_reply(c, w, account, text);
     }
 }
@@ -457,9 +472,9 @@ void claims_run(struct jwt_account_task *task, struct jwt_account_work *w)
 {
     struct claims_call *c = (struct claims_call *)task;
     static void (*const run[])(struct claims_call *, struct jwt_account_work *) = {
-        [CLAIMS_UPDATE] = run_update,    [CLAIMS_UPDATE_ANY] = run_update,   [CLAIMS_DELETE] = run_delete,
-        [CLAIMS_LIST] = run_list,        [CLAIMS_LOOKUP] = run_lookup,       [CLAIMS_PACK] = run_pack,
-        [CLAIMS_REPLY] = run_peer_reply, [CLAIMS_DELETIONS] = run_deletions, [CLAIMS_DELETED] = run_deleted,
+        [CLAIMS_UPDATE] = run_update,    [CLAIMS_UPDATE_ANY] = run_update, [CLAIMS_DELETE] = run_delete,
+        [CLAIMS_LIST] = run_list,        [CLAIMS_LOOKUP] = run_lookup,     [CLAIMS_PACK] = run_pack,
+        [CLAIMS_REPLY] = run_peer_reply,
     };
     if (w->resolver != NULL)
         run[c->tag](c, w);

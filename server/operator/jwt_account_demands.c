@@ -98,7 +98,7 @@ static struct demand *find_or_add(struct jwt_account_demands *d, slice account, 
 
 void jwt_account_demands_add(struct jwt_account_demands *d, slice account)
 {
-    assert(account.len == CODEC_NKEY_PUBLIC);
+    assert(account.len <= NKEY_ID_MAX);
     pthread_mutex_lock(&d->lock);
     int64_t now = env_mono_ns(d->env);
     struct demand *e = d->loop == NULL ? NULL : find_or_add(d, account, now);

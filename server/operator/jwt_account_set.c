@@ -81,7 +81,8 @@ struct jwt_account_set *jwt_account_set_new(const struct options *o, struct log 
                                         .pinned = op->pinned,
                                         .pinned_count = op->pinned_count,
                                         .system_account = o->system_account,
-                                        .sentinel = op->sentinel};
+                                        .sentinel = op->sentinel,
+                                        .refused = o->refused_algorithms};
     struct jwt_account_set *s = must_calloc(1, sizeof *s);
     s->log = log;
     snprintf(s->system, sizeof s->system, "%.*s", LOG_SLICE(o->system_account));
@@ -130,6 +131,9 @@ const char *jwt_account_set_put(struct jwt_account_set *s, struct jwt *t, int64_
         t->kind == JWT_ACCOUNT ? trust_account_fault(s->trust, t, now) : "it is not an account JWT";
     if (why != NULL)
         return why;
+    const struct jwt *old = jwt_account_set_find(s, t->subject);
+    if (old != NULL && old->issued > t->issued)
+        return RESOLVER_OLDER;
     if (slice_eq_str(t->subject, s->system))
         s->bootstrapping = false;
     put(s, t);
@@ -148,7 +152,7 @@ static const char *take(struct jwt_account_set *s, struct jwt *t, slice account,
 static const char *load_one(struct jwt_account_set *s, struct resolver *r, slice account, int64_t now,
                             char err[RESOLVER_ERROR_MAX])
 {
-    if (!codec_nkey_is(account, CODEC_NKEY_ACCOUNT) || account.len != CODEC_NKEY_PUBLIC)
+    if (!nkey_is_id(account, CODEC_NKEY_ACCOUNT))
         return "will only fetch valid account keys";
     struct jwt *t = resolver_load(r, account, now, err);
     if (t == NULL && strcmp(err, RESOLVER_MISSING) != 0)
@@ -282,7 +286,7 @@ bool jwt_account_set_describe(struct jwt_account_set *s, int64_t now, struct are
                               struct accounts_config *cfg)
 {
     struct account_config *accounts = arena_array(arena, s->count, sizeof *accounts);
-    struct claimed_world world = {.find = find_jwt, .ctx = s, .now = now, .arena = arena};
+    struct claimed_world world = {.find = find_jwt, .ctx = s, .trust = s->trust, .now = now, .arena = arena};
     if (accounts == NULL)
         return false;
     for (size_t i = 0; i < s->count; i++) {

@@ -14,9 +14,9 @@ struct jwt_account_set {
     struct trust *trust;
     struct jwt **list;
     size_t count, room;
-    char system[CODEC_NKEY_PUBLIC + 1]; /* the system account; empty: none */
-    bool bootstrapping;                 /* a placeholder stands in for the system account's JWT */
-    int64_t next;                       /* Unix seconds of the next expiry in the set; 0: none */
+    char system[NKEY_ID_MAX + 1]; /* the system account; empty: none */
+    bool bootstrapping;           /* a placeholder stands in for the system account's JWT */
+    int64_t next;                 /* Unix seconds of the next expiry in the set; 0: none */
     struct log *log;
 };
 
@@ -33,7 +33,7 @@ struct jwt *jwt_account_set_find(const struct jwt_account_set *s, slice account)
 bool jwt_account_set_is_usable(const struct jwt_account_set *s, slice account, int64_t now);
 
 /* Adds `t` with a reference of its own, replacing the account's previous JWT. Returns NULL, or a static text
- * if `t` is untrusted or invalid, or on allocation failure. */
+ * if `t` is untrusted, invalid or older than that JWT. */
 const char *jwt_account_set_put(struct jwt_account_set *s, struct jwt *t, int64_t now);
 /* Removes the account, and returns whether it was in the set. */
 bool jwt_account_set_remove(struct jwt_account_set *s, slice account);

@@ -5,7 +5,6 @@
 #include "fabric/leaf/leaf_nodes.h"
 #include "identity/check.h"
 #include "identity/trust_count.h"
-#include "base/errtext.h"
 #include "base/must.h"
 #include "server/operator/account_searches_private.h"
 #include "server/operator/resolver_url.h"
@@ -146,14 +145,13 @@ void jwt_accounts_unlock(struct jwt_accounts *t)
 static bool bootstrap(struct jwt_account_set *s, const struct options *o)
 {
     const struct opt_operator *op = &o->operator;
-    struct jwt *t = op->operator_count != 1 || op->resolver.kind == OPT_RESOLVER_MEMORY
-                          ? NULL
-                          : jwt_of_bootstrap(op->operators[0]->operator.strict
-                                                   ? op->operators[0]->operator.signing_keys.count > 0
-                                                         ? op->operators[0]->operator.signing_keys.items[0]
-                                                         : SLICE_EMPTY
-                                                   : op->operators[0]->subject,
-                                               slice_str(s->system));
+    struct jwt *t = NULL;
+    for (size_t i = 0; t == NULL && i < op->operator_count && op->resolver.kind != OPT_RESOLVER_MEMORY; i++) {
+        const struct operator_claims *c = &op->operators[i]->operator;
+        if (!c->strict || c->signing_keys.count > 0)
+            t = jwt_of_bootstrap(c->strict ? c->signing_keys.items[0] : op->operators[i]->subject,
+                                 slice_str(s->system));
+    }
     if (t == NULL)
         return false;
     bool ok = jwt_account_set_put(s, t, 0) == NULL;
@@ -240,7 +238,7 @@ static void load_remotes(struct jwt_account_set *s, struct resolver *r, const st
 }
 
 /* Loads the accounts of the running set into the new one, as far as the new resolver still has them, and logs
- * the others as removed. */
+ * the others as removed. An account keeps its JWT if the resolver's is older. */
 static void keep_loaded(struct jwt_accounts *t, struct jwt_account_set *s, struct resolver *r, int64_t now)
 {
     char why[RESOLVER_ERROR_MAX];
@@ -250,6 +248,9 @@ static void keep_loaded(struct jwt_accounts *t, struct jwt_account_set *s, struc
             jwt_account_set_load_again(s, r, was, now, why) != NULL &&
             !keep_uncached(t, s, r, was->subject, now))
             log_inf(s->log, "Reloaded: deleting account [removed]: \"%.*s\"", LOG_SLICE(was->subject));
+        const struct jwt *loaded = jwt_account_set_find(s, was->subject);
+        if (loaded != NULL && loaded->issued < was->issued)
+            carry_over(t, s, was->subject, now);
     }
 }
 
@@ -325,14 +326,20 @@ bool jwt_accounts_prepare(struct jwt_accounts *t, const struct options *o, struc
     *set = NULL;
     if (!opt_operator_mode(&o->operator))
         return true;
-    if (!prepare_url_resolver(t, &o->operator.resolver, err))
+    const struct options *running = t->now == NULL ? NULL : settings_options(client_settings(t->config.host));
+    const char *untimely = opt_operator_check_times(o, running, now);
+    if (untimely != NULL)
+        snprintf(err, SETTINGS_ERROR_MAX, "%s", untimely);
+    if (untimely != NULL || !prepare_url_resolver(t, &o->operator.resolver, err))
         return false;
     struct jwt_account_set *s = jwt_account_set_new(o, log_of(t), err);
     if (s == NULL)
         return false;
-    struct resolver *r = resolver_open(&o->operator, t->config.host->env->disk, now, why);
+    struct resolver *r = resolver_open(&o->operator, s->trust, t->config.host->env->disk, now, why);
     if (r == NULL)
         snprintf(err, SETTINGS_ERROR_MAX, "%.400s", why);
+    else
+        resolver_inherit(r, t->resolver);
     if (r != NULL && resolver_kind(r) == OPT_RESOLVER_URL)
         prepare_url_accounts(t, s, t->next_url, now);
     if (r == NULL || !load_system(t, s, r, o, now, err)) {
@@ -433,10 +440,6 @@ static bool run_tasks(struct jwt_accounts *t, struct jwt_account_set *s, int64_t
     struct jwt_account_work w = {.set = s, .resolver = t->resolver, .demands = t->demands, .now = now};
     for (struct jwt_account_task *task = t->running; task != NULL; task = task->next)
         task->run(task, &w);
-    char why[ERRTEXT_MAX];
-    int rc = resolver_flush(t->resolver);
-    if (rc < 0)
-        log_limited(log_of(t), LOG_ERR, "The deletions of accounts cannot be recorded: %s", errtext(rc, why));
     return w.changed;
 }
 

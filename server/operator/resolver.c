@@ -5,21 +5,26 @@
 #include "base/duration.h"
 #include "base/errtext.h"
 #include "base/must.h"
-#include "delivery/event.h"
+#include "server/operator/deletions.h"
 #include "server/process/parallel_for.h"
 #include "store/files.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { CACHE_LIMIT = 1000, NAME_MAX_FILE = 80, DELETIONS_FILE_MAX = 256 << 20 };
+enum { CACHE_LIMIT = 1000, NAME_MAX_FILE = NKEY_ID_MAX + 24, DELETIONS_FILE_MAX = 256 << 20 };
 
-#define DELETIONS_FILE "deletions"
+#define LIVE     ".jwt"
+#define DELETED  ".jwt.deleted"
+#define EXPIRED  ".jwt.expired"
+#define RESTORED ".jwt.restored"
+#define NEVER    INT64_MIN /* The issue time of a file that is not there. */
 
 struct kept {
-    char account[CODEC_NKEY_PUBLIC];
+    char account[NKEY_ID_MAX + 1];
     uint8_t hash[JWT_HASH];
-    int64_t expires; /* The JWT's expiry in Unix seconds, or 0 for never. */
+    uint8_t preload[JWT_HASH]; /* The hash of the account's preloaded JWT, in a memory resolver. */
+    int64_t expires;           /* The JWT's expiry in Unix seconds, or 0 for never. */
     int64_t issued, used;
     struct jwt_text *text; /* The JWT's text. NULL in a directory resolver, where the file has it. */
 };
@@ -30,7 +35,7 @@ struct resolver {
     char dir[DISK_PATH_MAX - NAME_MAX_FILE];
     struct kept *list;
     size_t count, room;
-    struct deletions deletions;
+    struct trust *trust;
 };
 
 static bool is_dir_resolver(const struct resolver *r)
@@ -47,7 +52,7 @@ static size_t find_index(const struct resolver *r, slice account, bool *found)
     *found = false;
     while (low < high && !*found) {
         size_t mid = (low + high) / 2;
-        int c = memcmp(r->list[mid].account, account.ptr, CODEC_NKEY_PUBLIC);
+        int c = slice_cmp(slice_str(r->list[mid].account), account);
         *found = c == 0;
         if (c < 0)
             low = mid + 1;
@@ -59,8 +64,8 @@ static size_t find_index(const struct resolver *r, slice account, bool *found)
 
 static struct kept *find(const struct resolver *r, slice account)
 {
-    bool found = false;
-    size_t at = account.len == CODEC_NKEY_PUBLIC ? find_index(r, account, &found) : 0;
+    bool found;
+    size_t at = find_index(r, account, &found);
     return found ? &r->list[at] : NULL;
 }
 
@@ -79,7 +84,7 @@ static struct kept *add(struct resolver *r, slice account)
     memmove(&r->list[at + 1], &r->list[at], (r->count - at) * sizeof *r->list);
     r->count++;
     r->list[at] = (struct kept){.expires = 0};
-    memcpy(r->list[at].account, account.ptr, CODEC_NKEY_PUBLIC);
+    memcpy(r->list[at].account, account.ptr, account.len);
     return &r->list[at];
 }
 
@@ -141,34 +146,65 @@ static int read_file(struct disk *disk, const char *path, uint64_t most, uint8_t
     return 0;
 }
 
-/* Like read_file, but returns 0 with *text NULL if the account has no file that can hold a JWT. */
-static int read_account(const struct resolver *r, slice account, uint8_t **text, size_t *len)
+/* Like read_file, but returns 0 with *text NULL if the account has no such file that can hold a JWT. */
+static int read_account(const struct resolver *r, slice account, const char *suffix, uint8_t **text,
+                        size_t *len)
 {
     char path[DISK_PATH_MAX];
     *text = NULL;
-    if (!is_dir_resolver(r) || !codec_nkey_is(account, CODEC_NKEY_ACCOUNT) ||
-        account.len != CODEC_NKEY_PUBLIC)
+    if (!is_dir_resolver(r) || !nkey_is_id(account, CODEC_NKEY_ACCOUNT))
         return 0;
-    path_of(r, account, ".jwt", path);
+    path_of(r, account, suffix, path);
     int rc = read_file(r->disk, path, JWT_MAX, text, len);
     return rc == -ENOENT || rc == -EFBIG ? 0 : rc;
 }
 
-/* [any thread] Sets *out to the JWT in the account's file, or to NULL if that holds none of this account.
- * Returns false if the file could not be read. */
-static bool read_jwt(const struct resolver *r, slice account, struct jwt **out)
+/* [any thread] Sets *out to the JWT in one of the account's files, or to NULL if that holds none. Returns
+ * false if the file could not be read. */
+static bool read_any_jwt(const struct resolver *r, slice account, const char *suffix, struct jwt **out)
 {
     char err[JWT_ERROR_MAX] = "";
     uint8_t *text;
     size_t len = 0;
-    int rc = read_account(r, account, &text, &len);
+    int rc = read_account(r, account, suffix, &text, &len);
     *out = text == NULL ? NULL : jwt_read_generic(slice_make(text, len), err);
     free(text);
+    return rc == 0 && strcmp(err, "out of memory") != 0;
+}
+
+/* [any thread] Does the same for the account's own JWT. */
+static bool read_jwt(const struct resolver *r, slice account, struct jwt **out)
+{
+    const bool ok = read_any_jwt(r, account, LIVE, out);
     if (*out != NULL && !slice_eq((*out)->subject, account)) {
         jwt_unref(*out);
         *out = NULL;
     }
-    return rc == 0 && strcmp(err, "out of memory") != 0;
+    return ok;
+}
+
+/* Stores when the JWT in one of the account's files was issued. A delete request was verified when it was
+ * stored, and outlasts its signer. Returns false if the file could not be read. */
+static bool read_issued(const struct resolver *r, slice account, const char *suffix, int64_t *issued)
+{
+    char path[DISK_PATH_MAX];
+    struct disk_stat st;
+    struct jwt *t = NULL;
+    path_of(r, slice_first(account, NKEY_ID_MAX), suffix, path);
+    const bool is_absent = !is_dir_resolver(r) || !nkey_is_id(account, CODEC_NKEY_ACCOUNT) ||
+                           disk_stat(r->disk, path, &st) == -ENOENT;
+    const bool ok = is_absent || read_any_jwt(r, account, suffix, &t);
+    *issued = t != NULL && (!slice_eq(t->subject, account) || trust_vouches(r->trust, t)) ? t->issued : NEVER;
+    jwt_unref(t);
+    return ok;
+}
+
+static int remove_file(struct resolver *r, slice name, const char *suffix)
+{
+    char path[DISK_PATH_MAX];
+    path_of(r, name, suffix, path);
+    const int rc = disk_unlink(r->disk, path);
+    return rc == -ENOENT ? 0 : rc;
 }
 
 /* Replaces a file atomically and durably, through a temporary file. Returns 0 or a negative errno. */
@@ -197,6 +233,15 @@ static int write_file(struct resolver *r, slice name, const char *suffix, slice 
 
 /* ---- storing JWTs ---- */
 
+/* Removes a JWT of a directory. Returns false if its file could not be removed. */
+static bool remove_jwt(struct resolver *r, struct kept *k)
+{
+    if (remove_file(r, slice_str(k->account), LIVE) < 0)
+        return false;
+    remove_entry(r, k);
+    return true;
+}
+
 /* Returns whether another JWT may be stored. At its limit, a cache evicts the least recently used account,
  * and other resolvers refuse. */
 static bool has_room(struct resolver *r)
@@ -208,14 +253,38 @@ static bool has_room(struct resolver *r)
     struct kept *oldest = &r->list[0];
     for (size_t i = 1; i < r->count; i++)
         oldest = r->list[i].used < oldest->used ? &r->list[i] : oldest;
-    return resolver_remove(r, slice_make(oldest->account, sizeof oldest->account));
+    return remove_jwt(r, oldest);
 }
 
-/* Returns whether the stored JWT is newer than `t`. Within the same second the hash decides, so that all
- * servers choose the same one. */
-static bool is_newer(const struct kept *k, const struct jwt *t)
+/* Returns whether the stored JWT stays in place of `text`, which was issued at `issued`. Within one second a
+ * push wins. Otherwise the greater text does, so that all servers choose the same one. */
+static bool outranks(const struct resolver *r, const struct kept *k, slice text, int64_t issued, bool merge)
 {
-    return k->issued != t->issued ? k->issued > t->issued : memcmp(k->hash, t->hash, sizeof k->hash) > 0;
+    char err[JWT_ERROR_MAX] = "out of memory";
+    uint8_t *file = NULL;
+    size_t len = 0;
+    if (k->issued < issued || (k->issued == issued && !merge))
+        return false;
+    if (read_account(r, slice_str(k->account), LIVE, &file, &len) < 0)
+        return true;
+    const slice stored = k->text != NULL ? slice_make(k->text->bytes, k->text->len) : slice_make(file, len);
+    struct jwt *t = jwt_read_generic(stored, err);
+    const bool wins = t != NULL
+                          ? trust_vouches(r->trust, t) && (k->issued > issued || slice_cmp(stored, text) > 0)
+                          : strcmp(err, "out of memory") == 0;
+    jwt_unref(t);
+    free(file);
+    return wins;
+}
+
+const char *resolver_superseded(const struct resolver *r, const struct jwt *t)
+{
+    int64_t deleted, expired;
+    if (!read_issued(r, t->subject, DELETED, &deleted) || !read_issued(r, t->subject, EXPIRED, &expired))
+        return "the account's files could not be read";
+    return deleted != NEVER && t->issued <= deleted ? "jwt was deleted, it must be re-issued"
+           : t->issued < expired                    ? RESOLVER_OLDER
+                                                    : NULL;
 }
 
 bool resolver_keeps(const struct resolver *r, const struct jwt *t)
@@ -241,14 +310,18 @@ static bool index_file(struct resolver *r, slice account, int64_t now)
 static const char *save(struct resolver *r, slice text, struct jwt_text *kept, const struct jwt *t,
                         bool merge, int64_t now)
 {
-    if (t->subject.len != CODEC_NKEY_PUBLIC || !codec_nkey_is(t->subject, CODEC_NKEY_ACCOUNT))
+    if (!nkey_is_id(t->subject, CODEC_NKEY_ACCOUNT))
         return "invalid public key";
     const struct kept *k = find(r, t->subject);
-    if (resolver_keeps(r, t) || (merge && ((k != NULL && is_newer(k, t)) || resolver_has_deleted(r, t))))
+    if (resolver_keeps(r, t))
         return NULL;
+    const char *why =
+        k != NULL && outranks(r, k, text, t->issued, merge) ? RESOLVER_OLDER : resolver_superseded(r, t);
+    if (why != NULL)
+        return merge ? NULL : why;
     if (k == NULL && !has_room(r))
         return "jwt store is full";
-    if (is_dir_resolver(r) && write_file(r, t->subject, ".jwt", text) < 0)
+    if (is_dir_resolver(r) && write_file(r, t->subject, LIVE, text) < 0)
         return "the file could not be written";
     if (is_dir_resolver(r)) {
         index_jwt(r, t, NULL, now);
@@ -263,28 +336,9 @@ static const char *save(struct resolver *r, slice text, struct jwt_text *kept, c
 
 const char *resolver_save(struct resolver *r, slice text, const struct jwt *t, bool merge, int64_t now)
 {
-    if (merge && !index_file(r, t->subject, now))
+    if (!index_file(r, t->subject, now) && merge)
         return "the stored JWT could not be read";
     return save(r, text, NULL, t, merge, now);
-}
-
-bool resolver_remove(struct resolver *r, slice account)
-{
-    char path[DISK_PATH_MAX], kept[DISK_PATH_MAX];
-    struct kept *k = find(r, account);
-    int rc = 0;
-    if (k == NULL)
-        return true;
-    if (is_dir_resolver(r)) {
-        path_of(r, account, ".jwt", path);
-        path_of(r, account, ".jwt.deleted", kept);
-        bool hard = r->o.kind == OPT_RESOLVER_CACHE || r->o.hard_delete;
-        rc = hard ? disk_unlink(r->disk, path) : disk_rename(r->disk, path, kept);
-    }
-    if (rc < 0 && rc != -ENOENT)
-        return false;
-    remove_entry(r, k);
-    return true;
 }
 
 bool resolver_has(const struct resolver *r, slice account)
@@ -292,71 +346,136 @@ bool resolver_has(const struct resolver *r, slice account)
     return find(r, account) != NULL;
 }
 
-int64_t resolver_issued(const struct resolver *r, slice account)
-{
-    const struct kept *k = find(r, account);
-    return k == NULL ? 0 : k->issued;
-}
-
 /* ---- deleted accounts ---- */
 
-struct deletions *resolver_deletions(struct resolver *r)
+/* Writes the request to the account's file, unless that has a later one. Returns 0 or a negative errno. */
+static int keep_request(struct resolver *r, slice account, slice request, int64_t issued)
 {
-    return &r->deletions;
+    struct jwt *old;
+    if (!read_any_jwt(r, account, DELETED, &old))
+        return -EIO;
+    const bool is_request = old != NULL && !slice_eq(old->subject, account);
+    const bool stays = is_request ? old->issued >= issued
+                                  : old != NULL && old->issued > issued && trust_vouches(r->trust, old);
+    jwt_unref(old);
+    return stays ? 0 : write_file(r, account, DELETED, request);
 }
 
-bool resolver_has_deleted(const struct resolver *r, const struct jwt *t)
+const char *resolver_delete(struct resolver *r, slice account, slice request, int64_t issued)
 {
-    return deletions_cover(&r->deletions, t->subject, t->issued);
+    if (!index_file(r, account, issued))
+        return "the stored JWT could not be read";
+    struct kept *k = find(r, account);
+    if (k != NULL && outranks(r, k, SLICE_EMPTY, issued, false))
+        return RESOLVER_REISSUED;
+    if (keep_request(r, account, request, issued) < 0)
+        return "the deletion could not be recorded";
+    /* The start trusts a JWT's file over a request beside it, so the removal must be durable too. */
+    return k == NULL || (remove_jwt(r, k) && disk_sync_dir(r->disk, r->dir) == 0)
+               ? NULL
+               : "its file could not be removed";
 }
 
-int resolver_flush(struct resolver *r)
+bool resolver_is_restored(const struct resolver *r, slice account, int64_t issued)
 {
-    if (!r->deletions.dirty || !is_dir_resolver(r))
-        return 0;
-    struct codec_out text = {.grow = delivery_text_grow};
-    for (size_t at = 0; at < r->deletions.count; codec_out_byte(&text, '\n'))
-        deletions_write_line(&r->deletions, &at, &text);
-    int rc =
-        codec_out_ok(&text) ? write_file(r, SLICE_LIT(DELETIONS_FILE), "", codec_out_slice(&text)) : -ENOMEM;
-    r->deletions.dirty = rc < 0;
-    free(text.ptr);
+    int64_t undone;
+    return read_issued(r, account, RESTORED, &undone) && undone != NEVER && issued <= undone;
+}
+
+uint8_t *resolver_deletion(const struct resolver *r, slice account, size_t *len)
+{
+    char err[JWT_ERROR_MAX];
+    uint8_t *text;
+    struct jwt *t = read_account(r, account, DELETED, &text, len) < 0 || text == NULL
+                        ? NULL
+                        : jwt_read_generic(slice_make(text, *len), err);
+    const bool is_request = t != NULL && slice_eq(t->subject, t->issuer) && trust_vouches(r->trust, t);
+    jwt_unref(t);
+    if (is_request)
+        return text;
+    free(text);
+    return NULL;
+}
+
+/* Returns the account whose file has this name and suffix, or an empty slice. */
+static slice account_of_file(const char *name, bool is_dir, const char *suffix)
+{
+    const char *dot = strchr(name, '.');
+    const slice account = dot == NULL ? SLICE_EMPTY : slice_make(name, (size_t)(dot - name));
+    return !is_dir && dot != NULL && strcmp(dot, suffix) == 0 && nkey_is_id(account, CODEC_NKEY_ACCOUNT)
+               ? account
+               : SLICE_EMPTY;
+}
+
+struct deleted_scan {
+    void (*fn)(void *ctx, slice account);
+    void *ctx;
+};
+
+static int on_deleted_file(void *ctx, const char *name, bool is_dir)
+{
+    const struct deleted_scan *s = ctx;
+    const slice account = account_of_file(name, is_dir, DELETED);
+    if (account.len > 0)
+        s->fn(s->ctx, account);
+    return 0;
+}
+
+void resolver_each_deleted(const struct resolver *r, void (*fn)(void *ctx, slice account), void *ctx)
+{
+    /* After an error, the next synchronization lists them again. */
+    (void)disk_list(r->disk, r->dir, on_deleted_file, &(struct deleted_scan){fn, ctx});
+}
+
+/* A JWT's file beside a deletion that covers it was restored by an earlier release, so the deletion goes. */
+static void forget_undone_deletion(void *ctx, slice account)
+{
+    struct resolver *r = ctx;
+    const struct kept *k = find(r, account);
+    int64_t deleted;
+    if (k != NULL && read_issued(r, account, DELETED, &deleted) && k->issued <= deleted)
+        (void)remove_file(r, account, DELETED); /* The next start or reload tries again. */
+}
+
+static int convert_deletion(void *ctx, slice account, slice request, bool is_restored)
+{
+    char err[JWT_ERROR_MAX];
+    struct resolver *r = ctx;
+    struct jwt *t = jwt_read_generic(request, err);
+    int64_t deleted = NEVER;
+    int rc = t == NULL                                     ? (strcmp(err, "out of memory") == 0 ? -ENOMEM : 0)
+             : !is_restored                                ? keep_request(r, account, request, t->issued)
+             : !read_issued(r, account, DELETED, &deleted) ? -EIO
+                                                           : write_file(r, account, RESTORED, request);
+    if (rc == 0 && deleted != NEVER && deleted <= t->issued)
+        rc = remove_file(r, account, DELETED);
+    jwt_unref(t);
     return rc;
 }
 
-static int read_deletions(struct resolver *r)
+/* Replaces the file `deletions` of earlier releases by a file for each account. A crash repeats that. */
+static int convert_deletions(struct resolver *r)
 {
     char path[DISK_PATH_MAX];
     struct disk_stat st;
+    uint8_t *text;
     size_t len = 0;
-    path_of(r, SLICE_LIT(DELETIONS_FILE), "", path);
+    path_of(r, SLICE_LIT("deletions"), "", path);
     int rc = disk_stat(r->disk, path, &st);
     if (rc < 0)
         return rc == -ENOENT ? 0 : rc;
-    uint8_t *text;
     rc = read_file(r->disk, path, DELETIONS_FILE_MAX, &text, &len);
-    if (text == NULL)
-        return rc;
-    for (slice rest = slice_make(text, len); rc == 0 && rest.len > 0;) {
-        const uint8_t *end = memchr(rest.ptr, '\n', rest.len);
-        slice line = end == NULL ? rest : slice_first(rest, (size_t)(end - rest.ptr));
-        rest = slice_from(rest, line.len + 1);
-        struct deletion e = {.request = jwt_text_new(deletions_read_request(&line))};
-        rc = e.request == NULL ? -ENOMEM : 0;
-        while (rc == 0 && deletions_read_record(&line, &e))
-            deletions_merge(&r->deletions, &e);
-        jwt_text_unref(e.request);
-    }
-    r->deletions.dirty = false;
+    if (rc == 0)
+        rc = deletions_read(slice_make(text, len), convert_deletion, r);
     free(text);
-    return rc;
+    return rc < 0 ? rc : disk_unlink(r->disk, path);
 }
 
 /* ---- opening ---- */
 
 static int by_account(const void *a, const void *b)
 {
-    return memcmp(((const struct kept *)a)->account, ((const struct kept *)b)->account, CODEC_NKEY_PUBLIC);
+    return strcmp(((const struct kept *)a)->account, ((const struct kept *)b)->account);
 }
 
 struct scan {
@@ -368,12 +487,13 @@ static int on_file(void *ctx, const char *name, bool is_dir)
 {
     struct scan *s = ctx;
     struct resolver *r = s->r;
-    if (is_dir || strlen(name) != CODEC_NKEY_PUBLIC + 4 || strcmp(name + CODEC_NKEY_PUBLIC, ".jwt") != 0)
+    const slice account = account_of_file(name, is_dir, LIVE);
+    if (account.len == 0)
         return 0;
     reserve(r, r->count + 1);
     struct kept *k = &r->list[r->count++];
     *k = (struct kept){.expires = 0};
-    memcpy(k->account, name, CODEC_NKEY_PUBLIC);
+    memcpy(k->account, account.ptr, account.len);
     return 0;
 }
 
@@ -383,7 +503,7 @@ static void read_index_entry(void *ctx, size_t i)
     struct resolver *r = ctx;
     struct kept *k = &r->list[i];
     struct jwt *t;
-    if (read_jwt(r, slice_make(k->account, CODEC_NKEY_PUBLIC), &t) && t != NULL)
+    if (read_jwt(r, slice_str(k->account), &t) && t != NULL)
         describe(k, t);
     else
         k->account[0] = '\0';
@@ -422,10 +542,20 @@ static bool open_resolver_dir(struct resolver *r, int64_t now, char err[RESOLVER
     if (rc == 0)
         rc = index_directory(r, now);
     if (rc == 0)
-        rc = read_deletions(r);
+        rc = convert_deletions(r);
+    if (rc == 0)
+        resolver_each_deleted(r, forget_undone_deletion, r);
     if (rc < 0)
         snprintf(err, RESOLVER_ERROR_MAX, "resolver directory %.500s: %s", r->dir, errtext(rc, why));
     return rc >= 0;
+}
+
+static bool is_trusted(const struct resolver *r, const struct jwt_text *text)
+{
+    struct jwt *t = jwt_text_read(text);
+    const bool trusted = t != NULL && trust_vouches(r->trust, t);
+    jwt_unref(t);
+    return trusted;
 }
 
 static const char *save_preload(struct resolver *r, const struct opt_preload *p, int64_t now)
@@ -437,17 +567,27 @@ static const char *save_preload(struct resolver *r, const struct opt_preload *p,
         /* The account's file is unreadable. The other accounts can still be served, and resolver_load reports
          * the error. */
         return NULL;
-    if (p->is_for_account && is_dir_resolver(r) && resolver_has(r, t.subject) &&
-        resolver_issued(r, t.subject) == t.issued)
-        return NULL; /* The file may have been pushed within the same second. */
-    return p->is_for_account ? save(r, slice_make(p->text->bytes, p->text->len), p->text, &t, true, now)
-                             : "jwt subject nkey and provided nkey do not match";
+    if (!p->is_for_account)
+        return "jwt subject nkey and provided nkey do not match";
+    struct kept *k = find(r, t.subject);
+    const slice text = slice_make(p->text->bytes, p->text->len);
+    /* A file of the same second may have been pushed, so it stays. */
+    if (k != NULL && (resolver_keeps(r, &t) || outranks(r, k, SLICE_EMPTY, t.issued, true)))
+        return NULL;
+    if (k != NULL && !is_trusted(r, p->text))
+        return NULL;
+    const char *why = save(r, text, p->text, &t, true, now);
+    k = find(r, t.subject);
+    if (k != NULL)
+        memcpy(k->preload, p->hash, sizeof k->preload);
+    return why;
 }
 
-struct resolver *resolver_open(const struct opt_operator *o, struct disk *disk, int64_t now,
-                               char err[RESOLVER_ERROR_MAX])
+struct resolver *resolver_open(const struct opt_operator *o, struct trust *trust, struct disk *disk,
+                               int64_t now, char err[RESOLVER_ERROR_MAX])
 {
     struct resolver *r = must_calloc(1, sizeof *r);
+    r->trust = trust_ref(trust);
     r->o = o->resolver;
     r->o.limit = r->o.limit == 0 && r->o.kind == OPT_RESOLVER_CACHE ? CACHE_LIMIT : r->o.limit;
     r->disk = disk;
@@ -466,13 +606,33 @@ struct resolver *resolver_open(const struct opt_operator *o, struct disk *disk, 
     return NULL;
 }
 
+void resolver_inherit(struct resolver *r, const struct resolver *old)
+{
+    for (size_t i = 0; r->o.kind == OPT_RESOLVER_MEMORY && old != NULL && i < r->count; i++) {
+        struct kept *k = &r->list[i];
+        const struct kept *was = find(old, slice_str(k->account));
+        if (was == NULL || was->text == NULL || memcmp(was->hash, k->hash, sizeof k->hash) == 0)
+            continue;
+        /* Within one second, a push outlasts its preload, but not a new one. */
+        const bool is_newer = was->issued != k->issued ? was->issued > k->issued
+                                                       : memcmp(was->preload, k->hash, sizeof k->hash) == 0;
+        if (!is_newer || !is_trusted(r, was->text))
+            continue;
+        jwt_text_unref(k->text);
+        k->text = jwt_text_ref(was->text);
+        memcpy(k->hash, was->hash, sizeof k->hash);
+        k->issued = was->issued;
+        k->expires = was->expires;
+    }
+}
+
 void resolver_close(struct resolver *r)
 {
     if (r == NULL)
         return;
     for (size_t i = 0; i < r->count; i++)
         jwt_text_unref(r->list[i].text);
-    deletions_free(&r->deletions);
+    trust_unref(r->trust);
     free(r->list);
     free(r);
 }
@@ -487,7 +647,7 @@ enum opt_resolver_kind resolver_kind(const struct resolver *r)
 uint8_t *resolver_text(struct resolver *r, slice account, size_t *len)
 {
     uint8_t *text;
-    return read_account(r, account, &text, len) == 0 ? text : NULL;
+    return read_account(r, account, LIVE, &text, len) == 0 ? text : NULL;
 }
 
 struct jwt *resolver_load(struct resolver *r, slice account, int64_t now, char err[RESOLVER_ERROR_MAX])
@@ -505,7 +665,7 @@ struct jwt *resolver_load(struct resolver *r, slice account, int64_t now, char e
     }
     char why[ERRTEXT_MAX];
     uint8_t *text;
-    int rc = read_account(r, account, &text, &len); /* The index lacks a file that was added by hand. */
+    int rc = read_account(r, account, LIVE, &text, &len); /* The index lacks a file that was added by hand. */
     if (rc < 0)
         snprintf(err, RESOLVER_ERROR_MAX, "cannot read the account's file: %s", errtext(rc, why));
     struct jwt *t = text == NULL ? NULL : jwt_read_kind(slice_make(text, len), JWT_ACCOUNT, err);
@@ -528,8 +688,14 @@ void resolver_expire(struct resolver *r, int64_t now)
         struct kept *k = &r->list[i];
         if (!has_expired(r, k, now))
             continue;
-        /* The clock may be wrong, so the file is kept like a deleted one. A failure is retried. */
-        (void)resolver_remove(r, slice_make(k->account, sizeof k->account));
+        char path[DISK_PATH_MAX], kept[DISK_PATH_MAX];
+        path_of(r, slice_str(k->account), LIVE, path);
+        path_of(r, slice_str(k->account), EXPIRED, kept);
+        /* The clock may be wrong, so a full resolver keeps the file. A failure is retried. */
+        const int rc = r->o.kind == OPT_RESOLVER_CACHE || r->o.hard_delete ? disk_unlink(r->disk, path)
+                                                                           : disk_rename(r->disk, path, kept);
+        if (rc == 0 || rc == -ENOENT)
+            remove_entry(r, k);
     }
 }
 
@@ -540,7 +706,7 @@ size_t resolver_count(const struct resolver *r)
 
 slice resolver_at(const struct resolver *r, size_t i)
 {
-    return slice_make(r->list[i].account, CODEC_NKEY_PUBLIC);
+    return slice_str(r->list[i].account);
 }
 
 void resolver_hash(const struct resolver *r, uint8_t hash[JWT_HASH])

@@ -1,9 +1,13 @@
 /* resolver.h: stores account JWTs, in memory or in a directory with the Go server's layout (one file KEY.jwt
- * for each account, mode 0600). A directory also keeps the records of deletions.h in the file `deletions`,
- * which the Go server ignores.
+ * for each account, mode 0600). The newer JWT always wins, so these files keep older ones from returning:
  *
- * A stored JWT is only known to be signed by the key that it names. The caller decides whether that key is
- * trusted. `account` is always a public key, and `now` is in Unix seconds.
+ *     KEY.jwt.deleted   the operator's delete request, or the JWT that an earlier release has deleted
+ *     KEY.jwt.expired   the JWT that has expired
+ *
+ * KEY.jwt.restored has a delete request that a push to release 0.7.0 has undone, and that no peer may repeat.
+ *
+ * A stored JWT need not be trusted: it may be preloaded, or its signer may have been dropped since. Such a
+ * JWT displaces no other. `account` is always an account's ID, and `now` is in Unix seconds.
  *
  * Threads: one caller at a time, which jwt_accounts.c ensures, and never a connection loop, because a
  * directory blocks. Limits: JWT_MAX bytes for a JWT, and the configured `limit` of accounts. See
@@ -14,18 +18,22 @@
 #define SERVER_RESOLVER_H
 
 #include "base/disk.h"
+#include "identity/trust.h"
 #include "server/config/options_operator.h"
-#include "server/operator/deletions.h"
 
 enum { RESOLVER_ERROR_MAX = JWT_ERROR_MAX };
-#define RESOLVER_MISSING "account missing" /* resolver_load's error if nothing is stored */
+#define RESOLVER_MISSING  "account missing" /* resolver_load's error if nothing is stored */
+#define RESOLVER_OLDER    "jwt is older than the stored jwt, it must be re-issued"
+#define RESOLVER_REISSUED "jwt was re-issued after the delete"
 
 struct resolver;
 
 /* Opens the configured resolver, creating its directory if necessary, and stores the preloaded JWTs. Returns
- * NULL with a message in `err` on failure. */
-struct resolver *resolver_open(const struct opt_operator *o, struct disk *disk, int64_t now,
-                               char err[RESOLVER_ERROR_MAX]);
+ * NULL with a message in `err` on failure. The resolver takes a reference to `trust`. */
+struct resolver *resolver_open(const struct opt_operator *o, struct trust *trust, struct disk *disk,
+                               int64_t now, char err[RESOLVER_ERROR_MAX]);
+/* After a reload, gives a memory resolver the JWTs of `old` that are newer than its preloads. */
+void resolver_inherit(struct resolver *r, const struct resolver *old);
 /* Frees the resolver. NULL is allowed. */
 void resolver_close(struct resolver *r);
 
@@ -38,24 +46,25 @@ struct jwt *resolver_load(struct resolver *r, slice account, int64_t now, char e
  * the resolver has no directory. */
 uint8_t *resolver_text(struct resolver *r, slice account, size_t *len);
 
-/* Stores `text`, whose parsed form is `t`; a file is fsynced. With `merge` it keeps a stored JWT that is
- * newer, or of the same second with a greater hash, and skips a deleted JWT. A full cache evicts its least
- * recently used account. Returns NULL or a static error text. */
+/* Stores `text`, whose parsed form is `t`; a file is fsynced. A JWT that is deleted, or older than the stored
+ * one, is refused. With `merge` it is skipped instead, and so is one of the same second whose text is less. A
+ * full cache evicts its least recently used account. Returns NULL or a static error text. */
 const char *resolver_save(struct resolver *r, slice text, const struct jwt *t, bool merge, int64_t now);
 /* Returns whether `t` is the JWT that is stored for its account. */
 bool resolver_keeps(const struct resolver *r, const struct jwt *t);
 /* Returns whether a JWT is stored for the account. */
 bool resolver_has(const struct resolver *r, slice account);
-/* Returns when the stored JWT was issued, or 0 if there is none. */
-int64_t resolver_issued(const struct resolver *r, slice account);
-/* Returns the records of deleted accounts, which the caller may change. */
-struct deletions *resolver_deletions(struct resolver *r);
-/* Returns whether a record covers the JWT. */
-bool resolver_has_deleted(const struct resolver *r, const struct jwt *t);
-/* Makes changed records durable. Returns 0 or a negative errno; the next call tries again. */
-int resolver_flush(struct resolver *r);
-/* Removes the account's JWT, if there is one. Returns false if its file could not be removed. */
-bool resolver_remove(struct resolver *r, slice account);
+/* Returns NULL, or a static text if the JWT is deleted or older than one that has expired. */
+const char *resolver_superseded(const struct resolver *r, const struct jwt *t);
+/* Removes the account's JWT from a directory, and keeps `request`, the text of a verified delete request that
+ * was issued at `issued`. Returns NULL, or a static text if the JWT is newer than that or the disk fails. */
+const char *resolver_delete(struct resolver *r, slice account, slice request, int64_t issued);
+/* Returns whether release 0.7.0 has restored the account after a delete request of that time. */
+bool resolver_is_restored(const struct resolver *r, slice account, int64_t issued);
+/* Returns the request that has deleted the account, which the caller frees, or NULL. */
+uint8_t *resolver_deletion(const struct resolver *r, slice account, size_t *len);
+/* Calls `fn` for each account that may have such a request. */
+void resolver_each_deleted(const struct resolver *r, void (*fn)(void *ctx, slice account), void *ctx);
 /* Deletes the files of expired JWTs or, in a cache with a TTL, of those that were unused for that long. */
 void resolver_expire(struct resolver *r, int64_t now);
 

@@ -111,6 +111,18 @@ static void answer_id(struct system *s, const struct internal_msg *l)
     codec_json_put_string(&w, "name", settings->info.server_name);
     codec_json_put_string(&w, "host", settings->info.host);
     codec_json_put_string(&w, "id", slice_str(s->config.info->identity->id));
+    size_t others = 0;
+    for (enum nkey_alg alg = 0; alg < NKEY_ALGS; alg++) {
+        if (s->other_ids[alg].sub == NULL)
+            continue;
+        if (others++ == 0) {
+            codec_json_key(&w, SLICE_LIT("alt_ids"));
+            codec_json_array(&w);
+        }
+        codec_json_string(&w, server_key(s->config.host, alg)->id);
+    }
+    if (others > 0)
+        codec_json_array_end(&w);
     codec_json_object_end(&w);
     if (codec_out_ok(&out) && l->reply.len > 0)
         system_send(s, s->delivery, s->account, l->reply, SLICE_EMPTY, codec_out_slice(&out));

@@ -299,12 +299,35 @@ static bool serve_monitor(struct system *s)
     return s->replies != NULL;
 }
 
+static void serve_other_id(struct net_task *task, struct net_loop *l)
+{
+    struct other_id *id = CONTAINER_OF(task, struct other_id, task);
+    struct system *s = id->system;
+    char subject[SYSTEM_SUBJECT_MAX + NKEY_ID_MAX];
+    (void)l;
+    if (s->account == NULL)
+        return;
+    const struct server_key *key = server_key(s->config.host, (enum nkey_alg)(id - s->other_ids));
+    snprintf(subject, sizeof subject, "$SYS.REQ.SERVER.%.*s.*", LOG_SLICE(key->id));
+    id->sub = internal_sub_subscribe(&s->box, s->account, slice_str(subject), SLICE_EMPTY, TAG_SERVER);
+}
+
+static void on_key_made(void *ctx, enum nkey_alg alg)
+{
+    struct system *s = ctx;
+    s->other_ids[alg].task.fn = serve_other_id;
+    s->other_ids[alg].system = s;
+    net_post(&s->config.host->loops->loops[0], &s->other_ids[alg].task);
+}
+
 /* ---- lifecycle ---- */
 
 struct system *system_new(const struct system_config *config)
 {
     struct system *s = must_calloc(1, sizeof *s);
     s->config = *config;
+    config->host->key_made = on_key_made;
+    config->host->key_made_ctx = s;
     return s;
 }
 
@@ -399,6 +422,10 @@ void system_stop(struct system *s)
     for (int i = 0; i < 2; i++) {
         if (s->dotted[i] != NULL)
             internal_sub_unsubscribe(&s->box, s->account, s->dotted[i]);
+    }
+    for (int i = 0; i < NKEY_ALGS; i++) {
+        if (s->other_ids[i].sub != NULL)
+            internal_sub_unsubscribe(&s->box, s->account, s->other_ids[i].sub);
     }
     monitor_peer_requests(s->config.monitor, NULL, NULL);
     if (s->replies != NULL)

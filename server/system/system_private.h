@@ -13,6 +13,7 @@
 
 #include "delivery/encoding.h"
 #include "server/system/system.h"
+#include "client/server_keys.h"
 
 enum { SYSTEM_SUBS = 9, SYSTEM_SUBJECT_MAX = 512 };
 
@@ -24,6 +25,12 @@ struct system {
     struct account *account; /* the system account, a reference; NULL: there is none */
     struct sub *subs[SYSTEM_SUBS];
     struct sub *dotted[2]; /* for accounts with a dot in their name; NULL until there is one */
+    /* A callout service knows this server by the ID of the key that signs its requests. */
+    struct other_id {
+        struct net_task task;
+        struct system *system;
+        struct sub *sub; /* NULL until the key exists */
+    } other_ids[NKEY_ALGS];
     /* The subscription for replies to the monitor's requests, or NULL if the monitor sends none. */
     struct sub *replies;
     uint64_t newest_account; /* the highest id that system_accounts_changed has seen */

@@ -33,6 +33,7 @@ static uint32_t max_control_line(const struct options *o)
 {
     const uint32_t least = CODEC_FABRIC_LINE_LIMIT;
     int64_t bytes = (int64_t)o->max_control_line * 16;
+    bytes = bytes > o->max_connect_line ? bytes : o->max_connect_line;
     return bytes < least ? least : bytes < INT32_MAX ? (uint32_t)bytes : INT32_MAX;
 }
 
@@ -77,8 +78,10 @@ bool link_settings_apply(struct client_host *h, const struct client_settings *se
     const struct own own[PEER_KINDS] = {
         [PEER_ROUTES] = {c->ping_interval_ns, c->ping_max, c->write_deadline_ns, c->write_timeout, c->tls,
                          c->auth_timeout_s},
-        [PEER_GATEWAYS] = {0, 0, g->write_deadline_ns, g->write_timeout, g->tls, g->auth_timeout_s},
-        [PEER_LEAFS] = {0, 0, l->write_deadline_ns, l->write_timeout, l->tls, l->auth_timeout_s}};
+        [PEER_GATEWAYS] = {g->ping_interval_ns, g->ping_max, g->write_deadline_ns, g->write_timeout, g->tls,
+                           g->auth_timeout_s},
+        [PEER_LEAFS] = {l->ping_interval_ns, l->ping_max, l->write_deadline_ns, l->write_timeout, l->tls,
+                        l->auth_timeout_s}};
     struct link_settings *new[PEER_KINDS];
     bool ok = true;
     for (int i = 0; i < PEER_KINDS; i++)

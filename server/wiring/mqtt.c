@@ -226,12 +226,6 @@ int mqtt_server_listen(struct mqtt_server *s, const struct options *o)
     return bound;
 }
 
-void mqtt_server_pause(struct mqtt_server *s)
-{
-    if (s != NULL && s->listener != NULL)
-        net_listener_rest(s->listener);
-}
-
 void mqtt_server_close(struct mqtt_server *s)
 {
     if (s != NULL && s->listener != NULL)

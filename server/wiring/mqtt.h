@@ -23,10 +23,7 @@ struct mqtt_server *mqtt_server_new(struct client_host *h, const struct options 
                                     struct js_node *_Atomic const *jetstream);
 /* [first loop] Starts listening. Returns the bound port, or -1 after logging a fatal error. */
 int mqtt_server_listen(struct mqtt_server *s, const struct options *o);
-/* [first loop] Stops accepting for lame duck mode. The port stays open, so a new client gets no reply. `s`
- * may be NULL, here and in the next three. */
-void mqtt_server_pause(struct mqtt_server *s);
-/* [first loop] Closes the listener. Open connections stay. */
+/* [first loop] Closes the listener. Open connections stay. `s` may be NULL, here and in the next two. */
 void mqtt_server_close(struct mqtt_server *s);
 /* Applies reloaded options, which must stay valid until the next reload. */
 void mqtt_server_reloaded(struct mqtt_server *s, const struct options *o);

@@ -1,6 +1,7 @@
 #include "base/container_of.h"
 #include "base/duration.h"
 #include "fabric/leaf/leaf_nodes.h"
+#include "server/config/options_algorithms.h"
 #include "server/wiring/settings.h"
 #include "server/wiring/websocket.h"
 
@@ -61,6 +62,7 @@ struct net_tls_context *settings_tls(struct ocsp *ocsp, enum tls_purpose purpose
         .pair_count = t->cert_count,
         .ca_file = text(t->ca_file),
         .verify = t->verify,
+        .verify_optional = t->verify_optional && purpose != TLS_OF_MONITORING,
         .dials = purpose == TLS_OF_ROUTES || purpose == TLS_OF_GATEWAYS || purpose == TLS_OF_HUBS ||
                  purpose == TLS_OF_RESOLVER,
         .insecure = t->insecure,
@@ -174,7 +176,7 @@ static bool take_mqtt(struct client_settings *s, const struct options *o, const 
     struct opt_tls t = {.verify = false};
     if (l->tls != NULL)
         t = *l->tls;
-    if (t.verify && !t.ocsp_peer.verify && o->tls != NULL)
+    if ((t.verify || t.verify_optional) && !t.ocsp_peer.verify && o->tls != NULL)
         t.ocsp_peer = o->tls->ocsp_peer; /* Go knows no others */
     struct net_tls_context *tls = l->tls == NULL ? NULL : settings_tls(ctx->ocsp, TLS_OF_CLIENTS, &t, err);
     if (l->tls != NULL && tls == NULL)
@@ -236,7 +238,7 @@ struct client_settings *settings_new(struct options *o, const struct settings_co
     s->max_payload = o->max_payload;
     s->max_pending = size_clamp(o->max_pending);
     s->max_control_line = (uint32_t)above_0(o->max_control_line, DEFAULT_CONTROL_LINE);
-    s->has_default_control_line = !o->has_max_control_line;
+    s->max_connect_line = options_connect_line(o);
     s->max_subs = count_clamp(o->max_subscriptions);
     s->max_sub_tokens = (uint32_t)o->max_sub_tokens;
     s->ping_interval = above_0(o->ping_interval_ns, DEFAULT_PING_NS);
@@ -346,6 +348,7 @@ struct accounts *settings_accounts(const struct options *o, struct client_host *
         .proxy_required = o->proxy_required,
         .proxies = o->proxies.items,
         .proxy_count = o->proxies.count,
+        .refused = o->refused_algorithms,
         .no_auth_user = o->no_auth_user,
         .system_account = o->system_account,
         .cluster = o->cluster.name,

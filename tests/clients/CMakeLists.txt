@@ -33,7 +33,7 @@ foreach(test mosquitto browser)
     midge_client_test(${test} node tests/clients/${test}.mjs)
 endforeach()
 foreach(test accounts backup buckets callout commands dashboard differences grants guards http keys keys_guards loops monitoring mqtt ocsp oidc origin
-             many_loops pipeline replace resolvers rolling sourcing streams system_replies watching)
+             links many_loops pipeline post_quantum replace resolvers rolling sourcing streams system_replies trust watching)
     midge_client_test(js_${test} node tests/clients/${test}.mjs)
 endforeach()
 foreach(test names values reloads)

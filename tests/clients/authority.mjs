@@ -46,6 +46,7 @@ export class Authority {
     revoked = new Set();
     unknown = new Set();
     minutes = 60; // that an answer holds; below 1 also in parts
+    ahead = 0; // seconds by which its clock is wrong
     methods = ['GET', 'POST'];
     pieces = false; // an answer comes in parts
     moved = false; // questions by GET are sent elsewhere first
@@ -90,7 +91,7 @@ export class Authority {
 
     #answer(question) {
         const { der, serial } = idOf(question);
-        const now = new Date();
+        const now = new Date(Date.now() + this.ahead * 1000);
         const plain = serial.replace(/^00/, '');
         const state = this.revoked.has(plain) ? tlv(0xa1, time(now)) : this.unknown.has(plain) ? tlv(0x82) : tlv(0x80);
         const since = new Date(now - 1000);

@@ -181,6 +181,64 @@ async function requestsMayBeSealed() {
     await peer.close();
 }
 
+async function aSealedResponseNeedsTheIssuersSignature() {
+    const [issuer, curve] = [createAccount(), createCurve()];
+    const peer = await Peer.start(configuration(issuer, `, xkey: ${curve.getPublicKey()}`));
+    const service = await peer.connect({ user: 'auth', pass: 'auth' });
+    await serve(service, issuer, curve, () => ({ aud: 'APP', signer: createAccount(), nats: FREE }));
+    await refused(peer, { user: 'forged', pass: 'x' });
+    await service.close();
+    return peer;
+}
+
+// The service puts its users into its own account, $G.
+async function aUserBesideTheServiceSeesNoOtherLogin() {
+    const issuer = createAccount();
+    const peer = await Peer.start(`jetstream: true
+        authorization { users: [{user: auth, password: auth}], auth_callout { issuer: ${issuer.getPublicKey()}, auth_users: [auth] } }`);
+    const service = await peer.connect({ user: 'auth', pass: 'auth' });
+    await serve(service, issuer, null, () => ({ aud: '$G', nats: FREE }));
+    const neighbour = await peer.connect({ user: 'neighbour', pass: 'x' });
+    const api = async (call, body) => (await neighbour.request(`$JS.API.${call}`, JSON.stringify(body), { timeout: WAIT_MS })).json();
+    await api('STREAM.CREATE.SPY', { name: 'SPY', subjects: ['$SYS.REQ.USER.AUTH'], no_ack: true }).catch(() => {});
+    assert.equal((await api('STREAM.CREATE.S', { name: 'S', subjects: ['s'] })).error, undefined);
+    const all = neighbour.subscribe('>');
+    await neighbour.flush();
+    const other = await peer.connect({ user: 'other', pass: 'secret' });
+    await other.request('s', 'stored', { timeout: WAIT_MS });
+    assert.equal((await next(all)).subject, 's');
+    assert.equal((await api('STREAM.MSG.GET.S', { seq: 1 })).message.subject, 's');
+    assert.equal((await api('STREAM.MSG.GET.SPY', { seq: 1 }).catch(() => ({}))).message, undefined);
+    await Promise.all([neighbour, other, service].map((nc) => nc.close()));
+    return peer;
+}
+
+async function aReloadRequiresAProxyOfItsUsers() {
+    const issuer = createAccount();
+    const peer = await Peer.start(configuration(issuer));
+    const service = await peer.connect({ user: 'auth', pass: 'auth' });
+    await serve(service, issuer, null, () => ({ aud: 'APP', nats: FREE }));
+    const [own, other] = [await peer.connect({ user: 'own', pass: 'own' }), await peer.connect({ user: 'other', pass: 'x' })];
+    assert(await peer.reload(configuration(issuer).replace('password: own', 'password: own, proxy_required: true')));
+    await within(own.closed(), 'the close');
+    await other.flush();
+    await Promise.all([other.close(), service.close()]);
+    return peer;
+}
+
+async function monitoringShowsTheTagsOfItsUsers() {
+    const issuer = createAccount();
+    const peer = await Peer.start(`${configuration(issuer)}\nhttp: "127.0.0.1:-1"`);
+    const service = await peer.connect({ user: 'auth', pass: 'auth' });
+    await serve(service, issuer, null, () => ({ aud: 'APP', nats: { ...FREE, tags: ['site:7'] } }));
+    const nc = await peer.connect({ user: 'tagged', pass: 'x' });
+    await peer.logs(/http monitor on/);
+    const { connections } = await (await fetch(`http://${/http monitor on (\S+)/.exec(peer.output)[1]}/connz?auth=1&acc=APP`)).json();
+    assert.deepEqual(connections[0].tags, ['site:7']);
+    await Promise.all([nc.close(), service.close()]);
+    return peer;
+}
+
 // The first packet of an MQTT client.
 function mqttConnect(user, password) {
     const text = (s) => Buffer.concat([Buffer.from([s.length >> 8, s.length & 255]), Buffer.from(s)]);
@@ -366,12 +424,23 @@ expectWarnings({
         /Authorization response had validation errors: Only Error or Jwt can be set/, VIOLATION],
     leafNodesAreAskedAboutToo: [/Leafnode Error 'Authorization Violation'/, /Auth callout service returned an error/, LOGIN_REFUSED],
     aNameThatIsOnlySaidCountsForNothing: [LOGIN_REFUSED],
+    aSealedResponseNeedsTheIssuersSignature: [/Auth callout signing key is unknown/, LOGIN_REFUSED],
+    aUserBesideTheServiceSeesNoOtherLogin: [VIOLATION, /Withheld a message on "\$SYS/],
+    aReloadRequiresAProxyOfItsUsers: [LOGIN_REFUSED],
     anAccountHasItsOwnService: [/not permitted as valid account option/, LOGIN_REFUSED, /JetStream not enabled for account/,
         /Auth callout service returned an error/],
     onlyAUserJwtIsPassedAsOneWithoutAnOperator: [/Auth callout service returned an error/, LOGIN_REFUSED],
 });
 
+const probe = await Peer.start();
+const onMidge = await isMidge(probe.port);
+await probe.close();
+
 await runAll({
+    ...(onMidge && {
+        aSealedResponseNeedsTheIssuersSignature, aUserBesideTheServiceSeesNoOtherLogin, aReloadRequiresAProxyOfItsUsers,
+        monitoringShowsTheTagsOfItsUsers,
+    }),
     theServiceDecides,
     whoSaysNothingIsAskedAboutToo,
     leafNodesAreAskedAboutToo,

@@ -663,21 +663,21 @@ const tests = {
             assert.doesNotMatch(await warnings(config), /max_control_line/);
     },
 
-    async 'a JWT with many grants logs in, unless max_control_line is set'() {
+    async 'a JWT with many grants logs in, up to max_connect_line'() {
         const creds = (...args) => midge(['creds', '-d', 'long', ...args]);
         await creds('operator', 'Acme');
         await creds('account', 'shop', '--disk', '1G');
         const warning = async (name, count) =>
             (await creds('user', 'shop', name, '--inbox', '_INBOX_a', '--manage-bucket', `${Array.from({ length: count }, (_, i) => `b${i}`)}`)).err;
-        const warnings = [await warning('one', 1), await warning('ten', 10), await warning('forty', 40)];
+        const warnings = [await warning('one', 1), await warning('ten', 10), await warning('eighty', 80)];
         const peer = await Peer.start(`jetstream {}\n${(await creds('config')).out}`);
         const run = (name, ...args) => [...args, '-s', `127.0.0.1:${peer.port}`, '--creds', `long/shop/${name}.creds`, '--timeout', '30s'];
         await succeeds(run('ten', 'kv', 'add', 'b9'));
         assert.match((await midge(run('ten', 'pub', `$KV.b9.${'k'.repeat(5000)}`, 'x'))).err, /control line/);
-        assert.match((await midge(run('forty', 'rtt'))).err, /control line/);
-        await reload(peer, 'jetstream', 'max_control_line: 4096\njetstream');
+        assert.match((await midge(run('eighty', 'rtt'))).err, /control line/);
+        await reload(peer, 'jetstream', 'max_connect_line: 4096\njetstream');
         assert.match((await midge(run('ten', 'rtt'))).err, /control line/);
-        [/^$/, /a Go server.* needs max_control_line/, /every server needs max_control_line/].forEach((text, i) => assert.match(warnings[i], text));
+        [/^$/, /a Go server.* needs max_control_line/, /every server needs max_connect_line/].forEach((text, i) => assert.match(warnings[i], text));
         return peer;
     },
 
@@ -710,7 +710,7 @@ expectWarnings({
     'a watcher on a leaf node ends with its grant': [/Withheld a consumer's message/, DEFAULT_DOMAIN],
     'grants hold across a leaf connection to a domain': [...REFUSALS, DEFAULT_DOMAIN],
     'no consumer shows a subject that its user may not publish to': REFUSALS,
-    'a JWT with many grants logs in, unless max_control_line is set': [/maximum control line exceeded/],
+    'a JWT with many grants logs in, up to max_connect_line': [/maximum control line exceeded/],
     '*': [PLAINTEXT],
     'no request reaches a neighbour': REFUSALS,
     'a deny list wins, and a reader neither drains, mirrors nor rolls up': REFUSALS,

@@ -93,6 +93,16 @@ const anAnswerMayHoldForEver = () => withAuthority(async (a) => {
     return peer;
 });
 
+const itsResponderMayBeSecondsAhead = () => withAuthority(async (a) => {
+    const c = a.issue('must', { staples: true });
+    a.ahead = 25;
+    const peer = await Peer.start(block(c));
+    assert(await stapled(peer, c.ca));
+    await peer.stop();
+    assert.match(await fails(peer, `${block(c)}\nocsp { allowed_clockskew: 1s }`), /ThisUpdate, is future/);
+    return peer;
+});
+
 const anotherResponderCanBeNamed = () => withAuthority(async (a) => {
     const c = a.issue('nowhere', { staples: true, url: null });
     const peer = await Peer.start(`${block(c)}\nocsp { mode: auto, url: "${a.url}" }`);
@@ -359,5 +369,5 @@ await runAll({
     itShowsWhatItsCertificateAsksFor, itKeepsWhatItWasTold, anAnswerMayHoldForEver, anotherResponderCanBeNamed, aRevokedServerDoesNotStart, aRevokedServerEnds,
     itAsksAboutClients, aDelegateMayAnswer, anAuthorityMayBeAway, anAnswerMayTakeItsWay, aSilentAuthorityKeepsNobodyOut, answersAreKept, refusalsAreTold, whoAsksMustSeeCertificates,
     leafNodesAreAskedAboutBothWays, routesNeedAStaple, anAccountServerIsAskedAboutAndPinned,
-    ...((await onMidge()) && { routesAreAskedAbout, gatewaysAreAskedAbout }),
+    ...((await onMidge()) && { routesAreAskedAbout, gatewaysAreAskedAbout, itsResponderMayBeSecondsAhead }),
 });

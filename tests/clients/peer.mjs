@@ -4,7 +4,7 @@
 // The clients are those that tests/prepare.sh put under build/npm. The last line is "N passed, N failed".
 // A test also fails on a warning in midge's log that it does not expect (warnings.mjs).
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -143,9 +143,30 @@ export class Peer {
             assert(Date.now() < until, `the log lacks ${pattern}:\n${this.output}`);
     }
 
+    // Replaces the configuration, and returns whether the server has reloaded it.
+    async reload(config) {
+        const verdicts = () => this.output.match(/Reloaded server configuration|Failed to reload/g) ?? [];
+        const before = verdicts().length;
+        writeFileSync(this.config, `max_payload: 1MB\nstore_dir: "${this.folder}"\n${config}`);
+        this.child.kill('SIGHUP');
+        for (const until = Date.now() + WAIT_MS; verdicts().length === before; await sleep(10))
+            assert(Date.now() < until, `the server does not reload:\n${this.output}`);
+        return verdicts()[before].startsWith('Reloaded');
+    }
+
     connect(options = {}) {
         return nats.connect({ servers: `127.0.0.1:${this.port}`, timeout: WAIT_MS, reconnect: false, ...options });
     }
+}
+
+// Runs the program's -t on the first configuration, with --test_reload for a second one. Returns its status and stderr.
+export function checkConfig(config, next) {
+    const folder = mkdtempSync(join(tmpdir(), 'client-test-'));
+    const file = (name, text) => (writeFileSync(join(folder, name), text), join(folder, name));
+    const args = ['-t', '-c', file('a.conf', config), ...(next === undefined ? [] : ['--test_reload', file('b.conf', next)])];
+    const result = spawnSync(resolve(program), args, { encoding: 'utf8' });
+    rmSync(folder, { recursive: true });
+    return result;
 }
 
 // ---- one with MQTT and WebSocket ----

@@ -2,7 +2,7 @@
 // for a resolver that is slow or overloaded.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -159,12 +159,13 @@ async function cluster(resolvers, ...preloaded) {
         const dir = mkdtempSync(join(folder, 'jwt-'));
         const peer = await Peer.start(`${trust}resolver { ${resolver}, dir: "${dir}" }\n${preload(...preloaded)}
             cluster { name: c, listen: "127.0.0.1:${ports[i]}", routes: [${routes}], pool_size: -1 }`);
+        peer.dir = dir;
         peer.has = (account) => existsSync(join(dir, `${account.key}.jwt`));
         peer.admin = async (subject, data) => {
             const nc = await system.connect(peer);
             const reply = await nc.request(subject, data, { timeout: WAIT_MS });
             await nc.close();
-            assert.equal(reply.json().error, undefined);
+            assert(!reply.json().error, reply.json().error?.description);
         };
         peers.push(peer);
     }
@@ -248,9 +249,10 @@ async function aDeletedAccountStaysDeletedUntilItIsPushed() {
     await until('the second server has dropped it', () => !two.has(account));
     assert.deepEqual([await account.login(one), await account.login(two)], [VIOLATION, VIOLATION]);
 
-    // The same JWT restores it, also on the server that still has the deletion.
+    // Only a newer JWT restores it, also on the server that still has the deletion.
     await two.stop();
-    await one.admin('$SYS.REQ.CLAIMS.UPDATE', account.jwt);
+    await assert.rejects(one.admin('$SYS.REQ.CLAIMS.UPDATE', account.jwt), /must be re-issued/);
+    await one.admin('$SYS.REQ.CLAIMS.UPDATE', account.issue());
     await two.restart();
     await until('the second server has it again', () => two.has(account));
     await verdictBecomes(account, two, PONG);
@@ -262,17 +264,79 @@ async function aDeletionFromAnotherServerNeedsTheOperatorsSignature() {
     const [kept, named, deleted] = [new Account(), new Account(), new Account()];
     const [full] = await cluster([FULL], kept, named, deleted);
     const other = await system.connect(full);
-    const request = await next(other.subscribe('$SYS.REQ.CLAIMS.DELETIONS'));
+    const request = await next(other.subscribe('$SYS.REQ.CLAIMS.PACK'));
     const stranger = keyPair('O');
-    const record = (account) => ` ${account.key}:${now()}:1`;
-    request.respond(sign(stranger, { sub: stranger.getPublicKey(), nats: { accounts: [kept.key] } }) + record(kept));
-    request.respond(deletionOf(named) + record(kept));
-    request.respond(`${deletionOf(named)} ${named.key}:x:1`);
-    request.respond(deletionOf(deleted) + record(deleted));
+    request.respond(`-${kept.key}|${sign(stranger, { sub: stranger.getPublicKey(), nats: { accounts: [kept.key] } })}`);
+    request.respond(`-${kept.key}|${deletionOf(named)}`);
+    request.respond(`-${named.key}|x`);
+    request.respond(`-${deleted.key}|${deletionOf(deleted)}`);
     await until('the last one has taken effect', () => !full.has(deleted));
     assert(full.has(kept) && full.has(named));
     await other.close();
     await full.close();
+}
+
+async function aStaleDeleteRequestSparesTheAccount() {
+    const account = new Account();
+    const request = (top) => sign(operator, { sub: operator.getPublicKey(), ...top, nats: { accounts: [account.key] } });
+    const [full] = await cluster([FULL], account);
+    for (const top of [{ iat: issued - 1 }, { exp: now() - 10 }, { nbf: now() + 1000 }]) {
+        await assert.rejects(full.admin('$SYS.REQ.CLAIMS.DELETE', request(top)));
+        assert(full.has(account));
+    }
+    await full.close();
+}
+
+// As on a Go server, so that both choose the same one.
+async function theGreaterTextOfOneSecondWins() {
+    const accounts = Array.from({ length: 16 }, () => new Account());
+    const [full] = await cluster([FULL]);
+    const other = await system.connect(full);
+    const request = await next(other.subscribe('$SYS.REQ.CLAIMS.PACK'));
+    const last = new Account();
+    for (const a of accounts) {
+        a.jwts = ['a', 'b'].map((name) => a.issue({}, { name, iat: 1000 }));
+        a.jwts.forEach((jwt) => request.respond(`${a.key}|${jwt}`));
+    }
+    request.respond(`${last.key}|${last.jwt}`);
+    await until('all have arrived', () => full.has(last));
+    for (const a of accounts)
+        assert.equal(readFileSync(join(full.dir, `${a.key}.jwt`), 'utf8'), a.jwts.sort()[1]);
+    await other.close();
+    await full.close();
+}
+
+// Release 0.7.0 listed deletions in one file, and a push of the same JWT restored an account.
+async function theDeletionsOfAnEarlierReleaseAreTakenOver() {
+    const [deleted, restored] = [new Account(), new Account()];
+    const [one, two] = await cluster([FULL, FULL]);
+    const requests = [deletionOf(deleted), deletionOf(restored)];
+    await Promise.all([one.stop(), two.stop()]);
+    const put = (peer, name, text) => writeFileSync(join(peer.dir, name), text);
+    put(one, 'deletions', `${requests[0]} ${deleted.key}:${issued}:1\n${requests[1]} ${restored.key}:${issued}:2\n`);
+    [deleted, restored].forEach((a) => put(one, `${a.key}.jwt.deleted`, a.jwt));
+    put(one, `${restored.key}.jwt`, restored.jwt);
+    put(two, `${deleted.key}.jwt`, deleted.jwt);
+    await Promise.all([one.restart(), two.restart()]);
+    await until('the second server has caught up', () => !two.has(deleted) && two.has(restored));
+    for (const peer of [one, two])
+        assert.deepEqual([await deleted.login(peer), await restored.login(peer)], [VIOLATION, PONG]);
+    assert.equal(readFileSync(join(one.dir, `${deleted.key}.jwt.deleted`), 'utf8'), requests[0]);
+    await closeAll([one, two]);
+}
+
+async function aClusterCatchesUpOverAGateway() {
+    const account = new Account();
+    const ports = [await freePort(), await freePort()];
+    const dirs = ports.map(() => mkdtempSync(join(folder, 'jwt-')));
+    const config = (i) => `${trust}resolver { ${FULL}, dir: "${dirs[i]}" }\n${preload(account)}
+        gateway { name: g${i}, listen: "127.0.0.1:${ports[i]}", gateways: [{ name: g${1 - i}, url: "nats://127.0.0.1:${ports[1 - i]}" }] }`;
+    const behind = await Peer.start(config(0));
+    assert.equal(await account.login(behind), PONG);
+    account.issue({ revocations: { [account.userKey]: now() } });
+    const ahead = await Peer.start(config(1));
+    await verdictBecomes(account, behind, VIOLATION);
+    await closeAll([behind, ahead]);
 }
 
 // A push that changes no import keeps those of the previous table, and a later one still replaces them.
@@ -330,9 +394,12 @@ expectWarnings({
     noClientSeesItsAccountBeforeItsExporters: [/Account fetch failed/],
     aCacheWithoutAFullResolverIsNoVerdictOnTheUser: [LOGIN_REFUSED, /Account fetch failed/, /fetching jwt timed out/],
     aCacheLearnsWhatItMissed: [LOGIN_REFUSED, /Account fetch failed/],
-    aDeletedAccountStaysDeletedUntilItIsPushed: [/Account fetch failed/, LOGIN_REFUSED],
+    aDeletedAccountStaysDeletedUntilItIsPushed: [/Account fetch failed/, /jwt was deleted/, LOGIN_REFUSED],
     aReturningAccountStartsItsStreamsWithThePush: [/Account fetch failed/, /^Problem account_withdrawn/],
     aLoginFetchesAgainWhatAnImportHasMissed: [/Account fetch failed/],
+    aStaleDeleteRequestSparesTheAccount: [/delete accounts request by/, /re-issued after the delete/],
+    theDeletionsOfAnEarlierReleaseAreTakenOver: [/Account fetch failed/, LOGIN_REFUSED],
+    aClusterCatchesUpOverAGateway: [LOGIN_REFUSED],
 });
 
 await runAll({
@@ -341,5 +408,6 @@ await runAll({
     aLookupWaitsForALaterServerThatHasTheAccount, aDeletedAccountStaysDeletedUntilItIsPushed,
     aLoginFetchesAgainWhatAnImportHasMissed, aCacheWithoutAFullResolverIsNoVerdictOnTheUser,
     aDeletionFromAnotherServerNeedsTheOperatorsSignature, importsOutliveThePushesThatDoNotChangeThem,
-    aReturningAccountStartsItsStreamsWithThePush,
+    aReturningAccountStartsItsStreamsWithThePush, aStaleDeleteRequestSparesTheAccount, theGreaterTextOfOneSecondWins,
+    theDeletionsOfAnEarlierReleaseAreTakenOver, aClusterCatchesUpOverAGateway,
 });

@@ -2,14 +2,16 @@
 // rolling restart under load. After each restart every subscription must be served from every server, every server must
 // find the callout service, and at the end the stream must hold every acknowledged message.
 //
-// With NATS_SERVER naming the Go server it is played once more with one of the three being that.
+// With NATS_SERVER naming the Go server it is played once more with one of the three being that. With EARLIER_RELEASE
+// naming the program of an earlier release of midge, each restart upgrades a server. An account that was deleted before
+// must stay deleted, and one that was restored must stay.
 import assert from 'node:assert/strict';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { until } from './cluster.mjs';
 import { freePort, load, nats, Peer, runAll, sleep } from './peer.mjs';
-import { claimsOf, FREE, keyPair, LIMITS, sign } from './tokens.mjs';
+import { claimsOf, FREE, keyPair, LIMITS, now, sign } from './tokens.mjs';
 import { expectWarnings, LOGIN_REFUSED } from './warnings.mjs';
 
 const { createUser } = load('@nats-io/nkeys');
@@ -30,20 +32,35 @@ async function startHubs(programs, directory) {
             cluster { name: C, listen: "127.0.0.1:${port}", routes: ${JSON.stringify(routes.map((r) => `nats://127.0.0.1:${r}`))} }
             leafnodes { listen: "127.0.0.1:${leafPort}" }
             operator: ${sign(operator, { sub: operator.getPublicKey(), nats: { system_account: system.getPublicKey(), type: 'operator', version: 2 } })}
-            resolver { type: full, dir: "${directory}/${i}" }
+            resolver { type: full, dir: "${directory}/${i}", allow_delete: true, interval: "500ms" }
             resolver_preload { ${system.getPublicKey()}: ${account(system)} }`, programs[i]), { leafPort }));
     }
     return hubs;
 }
 
-async function push(hub, directory, key, more) {
+async function push(hub, directory, key, more, jwt = account(key, more)) {
     const admin = await hub.connect(as(bearer(system)));
-    const jwt = account(key, more);
     await until('every resolver has the account', async () => {
         await admin.request('$SYS.REQ.CLAIMS.UPDATE', jwt);
         return [0, 1, 2].every((i) => existsSync(`${directory}/${i}/${key.getPublicKey()}.jwt`));
     });
     await admin.close();
+}
+
+// Returns the keys of a deleted and a restored account. Release 0.7.0 took the deleted JWT itself for that.
+async function deleteAndRestore(hub, directory, bySameJwt) {
+    const keys = [keyPair('A'), keyPair('A')];
+    const jwt = (key, age) => sign(operator, { sub: key.getPublicKey(), iat: now() - age, nats: { limits: LIMITS, type: 'account', version: 2 } });
+    const jwts = keys.map((key) => jwt(key, 100));
+    const accounts = keys.map((key) => key.getPublicKey());
+    for (const [i, key] of keys.entries())
+        await push(hub, directory, key, {}, jwts[i]);
+    const admin = await hub.connect(as(bearer(system)));
+    await admin.request('$SYS.REQ.CLAIMS.DELETE', sign(operator, { sub: operator.getPublicKey(), iat: now() - 50, nats: { accounts } }));
+    await admin.close();
+    await until('all have deleted them', async () => accounts.every((a) => [0, 1, 2].every((i) => !existsSync(`${directory}/${i}/${a}.jwt`))));
+    await push(hub, directory, keys[1], {}, bySameJwt ? jwts[1] : jwt(keys[1], 0));
+    return keys;
 }
 
 function startEdge(hubs, directory) {
@@ -90,11 +107,12 @@ async function publishUntil(js, state) {
     }
 }
 
-async function rollingRestart(programs) {
+async function rollingRestart(programs, upgrade) {
     const directory = mkdtempSync(join(tmpdir(), 'rolling-'));
     const hubs = await startHubs(programs, directory);
     await push(hubs[0], directory, gate, { authorization: { auth_users: [service.getPublicKey()], allowed_accounts: ['*'] } });
     await push(hubs[0], directory, app, { limits: { ...LIMITS, disk_storage: -1, mem_storage: -1, streams: -1, consumer: -1 } });
+    const [deleted, restored] = programs.includes(go) ? [] : await deleteAndRestore(hubs[0], directory, upgrade !== undefined);
     const edge = await startEdge(hubs, directory);
     const authenticator = await resident(hubs, 0, as(bearer(gate, service)));
     serveLogins(authenticator);
@@ -112,10 +130,15 @@ async function rollingRestart(programs) {
     for (const hub of hubs) {
         await until('all replicas are current', isWhole);
         assert.equal(await hub.stop(), 0);
+        hub.program = upgrade ?? hub.program;
         await hub.restart();
         await everyoneIsReached(hubs, edge, subscribers);
         const before = state.acked.size;
         await until('the stream takes messages', async () => state.acked.size > before);
+        for (const peer of deleted ? hubs : []) {
+            await (await peer.connect(as(bearer(restored)))).close();
+            assert(!existsSync(`${directory}/${hubs.indexOf(peer)}/${deleted.getPublicKey()}.jwt`));
+        }
     }
     state.ends = true;
     await publishing;
@@ -128,7 +151,7 @@ async function rollingRestart(programs) {
     rmSync(directory, { recursive: true });
 }
 
-const go = process.env.NATS_SERVER;
+const { NATS_SERVER: go, EARLIER_RELEASE: earlier, SERVER_UNDER_TEST: current } = process.env;
 
 expectWarnings({
     '*': [LOGIN_REFUSED],
@@ -137,5 +160,6 @@ expectWarnings({
 
 await runAll({
     threeOfAKind: () => rollingRestart([]),
+    ...(earlier ? { fromAnEarlierRelease: () => rollingRestart([earlier, earlier, earlier], current) } : {}),
     ...(go && existsSync(go) ? { besideTheGoServer: () => rollingRestart([undefined, go, undefined]) } : {}),
 }, 280000);

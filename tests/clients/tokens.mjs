@@ -11,10 +11,8 @@ const chunk = (data) => Buffer.from(data).toString('base64url');
 export const FREE = { subs: -1, data: -1, payload: -1, type: 'user', version: 2 };
 export const LIMITS = { subs: -1, data: -1, payload: -1, conn: -1, leaf: -1, imports: -1, exports: -1, wildcards: true };
 
-// A key pair of the kind 'O', 'A' or 'U' that signs a hundred times as fast as those of @nats-io/nkeys. It has no seed.
-export function keyPair(kind) {
-    const { publicKey, privateKey } = generateKeyPairSync('ed25519');
-    const raw = [(kind.charCodeAt(0) - 65) << 3, ...publicKey.export({ type: 'spki', format: 'der' }).subarray(-32)];
+// The bytes and their checksum in base32.
+export function nkeyText(raw) {
     let crc = 0;
     for (const byte of raw) {
         crc ^= byte << 8;
@@ -22,13 +20,19 @@ export function keyPair(kind) {
             crc = ((crc << 1) ^ (crc & 0x8000 ? 0x1021 : 0)) & 0xffff;
     }
     const bits = [...raw, crc & 0xff, crc >> 8].map((byte) => byte.toString(2).padStart(8, '0')).join('');
-    const text = bits.match(/.{5}/g).map((five) => 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567'[parseInt(five, 2)]).join('');
+    return bits.match(/.{1,5}/g).map((five) => 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567'[parseInt(five.padEnd(5, '0'), 2)]).join('');
+}
+
+// A key pair of the kind 'O', 'A' or 'U' that signs a hundred times as fast as those of @nats-io/nkeys. It has no seed.
+export function keyPair(kind) {
+    const { publicKey, privateKey } = generateKeyPairSync('ed25519');
+    const text = nkeyText([(kind.charCodeAt(0) - 65) << 3, ...publicKey.export({ type: 'spki', format: 'der' }).subarray(-32)]);
     return { getPublicKey: () => text, sign: (data) => ed25519(null, data, privateKey) };
 }
 
 // A token about `sub`, signed by the pair.
 export function sign(pair, claims) {
-    const head = chunk('{"typ":"JWT","alg":"ed25519-nkey"}');
+    const head = chunk(`{"typ":"JWT","alg":"${pair.algorithm ?? 'ed25519-nkey'}"}`);
     const body = `${head}.${chunk(JSON.stringify({ iss: pair.getPublicKey(), iat: now(), ...claims }))}`;
     return `${body}.${chunk(pair.sign(bytes(body)))}`;
 }

@@ -18,6 +18,16 @@ static void copy_text(char *to, size_t size, slice text)
     snprintf(to, size, "%.*s", LOG_SLICE(text));
 }
 
+/* A cluster's name becomes a field of protocol lines on routes. */
+static bool has_white_space(slice name)
+{
+    for (size_t i = 0; i < name.len; i++) {
+        if (memchr(" \t\r\n", name.ptr[i], 4) != NULL)
+            return true;
+    }
+    return false;
+}
+
 /* ---- sending ---- */
 
 static void make_nonce(struct leaf *f)
@@ -76,7 +86,7 @@ static void send_info(struct leaf *f, bool answer)
         info.nonce = slice_make(f->nonce, sizeof f->nonce);
         info.compression = link_compression(&f->link);
     }
-    codec_info_write(&out, &info, CODEC_INFO_SPACE);
+    leaf_write_info(&out, &info);
     if (answer && f->link.header_allowance > 0) {
         leaf_put_max_payload(f, &out);
         leaf_mqtt_put_site(f, &out);
@@ -197,7 +207,7 @@ static bool refuse_invalid_connect(struct leaf *f, const struct codec_leaf_conne
     slice cluster = leaf_cluster_now(f, name, SLICE_EMPTY);
     if (c->lang.len > 0)
         link_refuse(l, "Incorrect Port", "attempted to connect to leaf node port");
-    else if (c->cluster.len > 0 && memchr(c->cluster.ptr, ' ', c->cluster.len) != NULL)
+    else if (has_white_space(c->cluster))
         link_refuse(l, "Protocol Violation", "cluster name cannot contain spaces");
     else if (slice_eq_str(c->cluster, "_"))
         link_refuse(l, "Protocol Violation", "cluster name is reserved");
@@ -254,7 +264,7 @@ void leaf_admit(struct leaf *f, const struct codec_leaf_connect *c, struct accou
     l->peer.spoke = c->is_hub;
     f->headers = c->headers && o->info.headers;
     l->peer.traces = c->protocol >= LINK_TRACES;
-    f->isolated = o->isolate || c->isolate;
+    f->link.peer.isolated = o->isolate || c->isolate;
     store_peer_names(f, c->cluster, c->name);
     store_server_id(f, c->server_id);
     f->domain_hash = c->domain.len > 0 && slice_eq(c->name, c->server_id) ? hash_bytes(c->domain, 0) : 0;
@@ -386,7 +396,7 @@ static bool refuse_invalid_hub_info(struct leaf *f, const struct codec_info *inf
     if (info->client_id == 0 || (info->leafnode_urls.count == 0 && !info->info_on_connect)) {
         link_log(l, LOG_ERR, "attempted to connect to wrong port");
         link_close(l, "Incorrect Port");
-    } else if (info->cluster.len > 0 && memchr(info->cluster.ptr, ' ', info->cluster.len) != NULL) {
+    } else if (has_white_space(info->cluster)) {
         link_refuse(l, "Protocol Violation", "cluster name cannot contain spaces");
     } else if (slice_eq_str(info->cluster, "_")) {
         link_refuse(l, "Protocol Violation", "cluster name is reserved");
@@ -421,7 +431,7 @@ static void on_first_hub_info(struct leaf *f, const struct codec_info *info)
     f->peer_max_payload = info->max_payload;
     f->peer_is_midge = slice_starts(info->go, SLICE_LIT("midge"));
     l->peer.traces = info->proto >= LINK_TRACES;
-    f->isolated = leaf_nodes_of(f)->options.isolate || leaf_remote_of(f)->isolate;
+    f->link.peer.isolated = leaf_nodes_of(f)->options.isolate || leaf_remote_of(f)->isolate;
     f->info_on_connect = info->info_on_connect;
     memcpy(f->nonce, slice_ptr(info->nonce), slice_first(info->nonce, sizeof f->nonce).len);
     copy_text(f->offered_compression, sizeof f->offered_compression, info->compression);
@@ -433,7 +443,7 @@ static void on_first_hub_info(struct leaf *f, const struct codec_info *info)
 static void on_inbound_info(struct leaf *f, const struct codec_info *info)
 {
     struct link *l = &f->link;
-    if (info->cluster.len > 0 && memchr(info->cluster.ptr, ' ', info->cluster.len) != NULL) {
+    if (has_white_space(info->cluster)) {
         link_refuse(l, "Protocol Violation", "cluster name cannot contain spaces");
         return;
     }

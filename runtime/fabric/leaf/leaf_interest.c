@@ -231,7 +231,7 @@ bool leaf_is_origin_of(const struct sub *sub)
 
 static bool receives_kind(const struct leaf *to, enum remote_sub_kind kind)
 {
-    return kind == REMOTE_SUB_IMPORT || ((kind == REMOTE_SUB_SERVER || !to->isolated) &&
+    return kind == REMOTE_SUB_IMPORT || ((kind == REMOTE_SUB_SERVER || !to->link.peer.isolated) &&
                                          (kind == REMOTE_SUB_LEAF || !to->link.peer.spoke));
 }
 
@@ -260,7 +260,7 @@ static uint64_t count_for(const struct leaf_account *a, const struct leaf *to, s
     uint64_t hash = hash_of(a, subject, queue), n = 0;
     for (const struct remote_sub *w = remote_sub_after(a, hash, NULL); w != NULL && (n == 0 || queue.len > 0);
          w = remote_sub_after(a, hash, w)) {
-        if (to->isolated && !reaches_isolated(w->kind))
+        if (to->link.peer.isolated && !reaches_isolated(w->kind))
             break;
         if (!receives_kind(to, (enum remote_sub_kind)w->kind) || !has_subject_and_queue(w, subject, queue))
             continue;
@@ -525,7 +525,7 @@ static void advertise_replayed_subject(void *ctx, struct epoch_reader *caller, s
     (void)caller;
     (void)before;
     pthread_mutex_lock(&a->lock);
-    if (f->isolated)
+    if (f->link.peer.isolated)
         catalog_update(a, subject, queue, after);
     advertise_difference(a, f, &f->link.conn.loop->touched, subject, queue, after, NULL);
     pthread_mutex_unlock(&a->lock);
@@ -562,7 +562,7 @@ static bool replay_step(struct leaf *f)
     if (f->from_catalog)
         more =
             adverts_walk(&a->catalog.subjects, &f->catalog_cursor, SUBLIST_BATCH, advertise_catalog_entry, f);
-    else if (f->isolated && !more)
+    else if (f->link.peer.isolated && !more)
         a->catalog.filled = true;
     pthread_mutex_unlock(&a->lock);
     return more;
@@ -583,7 +583,7 @@ static void start_replay(const struct leaf_account *a, struct leaf *f)
     write_line(f, &f->link.conn.loop->touched, slice_str(a->loop_subject), SLICE_EMPTY, 1);
     f->replay = (struct sublist_scan){0};
     f->catalog_cursor = 0;
-    f->from_catalog = f->isolated && a->catalog.filled && !a->catalog.lossy;
+    f->from_catalog = f->link.peer.isolated && a->catalog.filled && !a->catalog.lossy;
 }
 
 /* Adds the connection to its account's lists. The caller holds a->lock, also for unregister_leaf. */
@@ -595,7 +595,7 @@ static void register_leaf(struct leaf_account *a, struct leaf *f)
     if (f->next != NULL)
         f->next->previous = &f->next;
     a->leafs = f;
-    if (f->isolated) {
+    if (f->link.peer.isolated) {
         a->catalog.users++;
     } else {
         f->next_not_isolated = a->not_isolated;
@@ -609,7 +609,7 @@ static void unregister_leaf(struct leaf_account *a, struct leaf *f)
     *f->previous = f->next;
     if (f->next != NULL)
         f->next->previous = f->previous;
-    if (f->isolated) {
+    if (f->link.peer.isolated) {
         catalog_release(&a->catalog);
     } else {
         struct leaf **at = &a->not_isolated;

@@ -57,22 +57,22 @@ void leaf_forget_key(struct leaf_dial *d)
 const char *leaf_sign(const struct leaf *f, struct leaf_signature *s)
 {
     const struct leaf_dial *d = (const struct leaf_dial *)f->link.dial;
-    enum codec_nkey_kind kind;
-    uint8_t secret[CODEC_NKEY_KEY], key[CODEC_NKEY_KEY], sig[NKEY_SIG];
+    struct nkey_seed seed;
+    uint8_t room[NKEY_SIG_MAX];
     *s = (struct leaf_signature){.jwt = d->jwt};
     if (d->key_error != NULL || d->seed.len == 0)
         return d->key_error;
-    if (!codec_nkey_decode_seed(d->seed, &kind, secret))
+    if (!nkey_read_seed(d->seed, &seed))
         return d->jwt.len > 0 ? "Credentials file has malformed seed" : "Remote nkey has malformed seed";
-    bool ok =
-        nkey_public_of_seed(secret, key) && nkey_sign(secret, slice_make(f->nonce, sizeof f->nonce), sig);
-    explicit_bzero(secret, sizeof secret);
-    if (!ok)
-        return "Error signing the nonce";
-    codec_nkey_encode_public(kind, key, s->text);
+    const enum nkey_alg alg = seed.alg;
+    const slice key = nkey_public_text(&seed, s->text),
+                sig = nkey_sign_as(&seed, NKEY_FOR_LEAF, slice_make(f->nonce, sizeof f->nonce), room);
+    explicit_bzero(&seed, sizeof seed);
+    if (key.len == 0 || sig.len == 0)
+        return nkey_unsupported(alg) != NULL ? nkey_unsupported(alg) : "Error signing the nonce";
     if (d->jwt.len == 0)
-        s->nkey = slice_make(s->text, CODEC_NKEY_PUBLIC);
-    s->sig = slice_make(s->sig_text, codec_base64_size(sizeof sig, CODEC_BASE64_URL_RAW));
-    codec_base64_encode(slice_make(sig, sizeof sig), CODEC_BASE64_URL_RAW, s->sig_text);
+        s->nkey = key;
+    s->sig = slice_make(s->sig_text, codec_base64_size(sig.len, CODEC_BASE64_URL_RAW));
+    codec_base64_encode(sig, CODEC_BASE64_URL_RAW, s->sig_text);
     return NULL;
 }

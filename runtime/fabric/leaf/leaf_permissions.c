@@ -1,6 +1,7 @@
 /* Which subjects cross a leaf connection: docs/spec/fabric.md 5.6 and 5.12. */
 #include "fabric/leaf/leaf_private.h"
 
+#include "account/account_hashes.h"
 #include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -37,10 +38,15 @@ static void add(struct denied *d, slice subject)
     d->items[d->count++] = subject;
 }
 
-static void add_list(struct denied *d, const struct codec_json_strings *list)
+static void add_list(struct denied *d, const struct codec_json_strings *list,
+                     const struct hashed_accounts *names, struct arena *arena)
 {
-    for (size_t i = 0; list != NULL && i < list->count; i++)
-        add(d, list->items[i]);
+    for (size_t i = 0; list != NULL && i < list->count; i++) {
+        slice subject = list->items[i];
+        /* If the peer has not named its account, the entry denies the subjects of every account. */
+        (void)account_hashes_resolve(&subject, names, arena);
+        add(d, subject);
+    }
 }
 
 /* Returns whether one JetStream domain extends across the connection. On the dialling side, the `joins`
@@ -106,9 +112,13 @@ bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct 
     if (items == NULL)
         return false;
     struct denied sends = {.items = items}, gets = {.items = items + room};
-    add_list(&sends, remote == NULL ? NULL : &remote->deny_imports);
-    add_list(&gets, remote == NULL ? NULL : &remote->deny_exports);
-    add_list(&gets, c == NULL ? NULL : &c->deny_pub);
+    const struct hashed_accounts here = {.own = f->principal.account->name,
+                                         .remote = slice_str(f->remote_account)},
+                                 there = {.own = here.remote, .remote = here.own};
+    struct arena *arena = arena_new(0);
+    add_list(&sends, remote == NULL ? NULL : &remote->deny_imports, &here, arena);
+    add_list(&gets, remote == NULL ? NULL : &remote->deny_exports, &here, arena);
+    add_list(&gets, c == NULL ? NULL : &c->deny_pub, &there, arena);
     for (size_t i = 0; i < OWN && !extended && !uses_peer_jetstream(f); i++) {
         if (own[i].system && !atomic_load(&f->principal.account->system))
             continue;
@@ -135,7 +145,8 @@ bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct 
         .deny_gets = gets.items,
         .deny_gets_count = gets.count};
     env_random(f->link.params->env, &config.seed, sizeof config.seed);
-    struct leaf_rules *rules = leaf_rules_new(&config);
+    struct leaf_rules *rules = arena_failed(arena) ? NULL : leaf_rules_new(&config);
+    arena_free(arena);
     free(items);
     if (rules == NULL)
         return false;

@@ -39,6 +39,7 @@
 #include "fabric/leaf/leaf_open_replies_private.h"
 #include "fabric/leaf/leaf_hooks.h"
 #include "fabric/leaf/leaf_rules_private.h"
+#include "identity/nkey.h"
 #include "net/http_head.h"
 #include <midge/leaf.h>
 #include <midge/nkeys.h>
@@ -113,7 +114,6 @@ struct leaf {
     bool hub_has_own_domain;    /* The dialled server has this server's domain, or neither has one. */
     bool has_mqtt_alias;        /* `mqtt_neighbour` is the hash of the hub's name (delivery/mqtt_bridge.h). */
     bool headers;               /* the peer supports headers */
-    bool isolated;              /* The peer receives no interest of other leaf nodes. */
     atomic_bool hides_api;      /* neither this server nor the account has JetStream */
     bool warned_of_replies;
     uint8_t nonce[15];
@@ -122,7 +122,7 @@ struct leaf {
     const char *upgrade_error; /* why the upgrade failed */
     char cluster[ROUTE_NAME];  /* The peer's cluster name. peer.cluster points here. */
     char name[256], remote_account[ROUTE_NAME];
-    char server_id[CODEC_NKEY_PUBLIC + 1]; /* as the peer states it; empty if it is no server key */
+    char server_id[NKEY_ID_MAX + 1]; /* as the peer states it; empty if it is no server key */
     uint64_t domain_hash;        /* of an accepted peer that has a domain but no server_name; otherwise 0 */
     char user[256], version[32]; /* The user name and server version of an accepted spoke. */
     /* The time of the last PONG that was sent while the rate limit paused reading. */
@@ -320,6 +320,9 @@ void leaf_remotes_free(struct leaf_nodes *n);
 
 /* ---- leaf_urls.c ---- */
 
+/* Writes a hub's INFO. Leaf nodes before 2.15 need `leafnode_urls` in it, even if the list is empty. */
+void leaf_write_info(struct codec_out *out, const struct codec_info *info);
+
 /* Sets the cluster's leaf node and WebSocket URLs in `info`. Returns their memory, which the caller frees
  * after writing the INFO. */
 void *leaf_put_urls(const struct leaf_nodes *n, struct codec_info *info);
@@ -341,8 +344,8 @@ void leaf_cancel_migration(struct leaf_dial *d);
 
 struct leaf_signature {
     slice jwt, nkey, sig; /* for CONNECT; empty: none */
-    char text[CODEC_NKEY_PUBLIC];
-    uint8_t sig_text[96];
+    char text[NKEY_TEXT_MAX];
+    uint8_t sig_text[NKEY_SIG_TEXT_MAX];
 };
 
 /* [job] Reads the remote's credentials before an attempt, as the file may have changed. Sets `key_error`

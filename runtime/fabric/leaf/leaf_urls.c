@@ -56,6 +56,16 @@ void *leaf_put_urls(const struct leaf_nodes *n, struct codec_info *info)
     return items;
 }
 
+void leaf_write_info(struct codec_out *out, const struct codec_info *info)
+{
+    codec_info_write(out, info, CODEC_INFO_SPACE);
+    if (info->leafnode_urls.count > 0 || !codec_out_ok(out))
+        return;
+    while (out->len > 0 && out->ptr[--out->len] != '}') {
+    }
+    codec_out_put(out, SLICE_LIT(",\"leafnode_urls\":[]} \r\n"));
+}
+
 static void send_to_all(struct leaf_account *a, slice text, struct touched *t)
 {
     pthread_mutex_lock(&a->lock);
@@ -78,7 +88,7 @@ void leaf_nodes_send_urls(struct leaf_nodes *n, struct touched *t)
     info.tls_required = e->params.tls != NULL;
     leaf_inbound_state_drop(e);
     void *urls = leaf_put_urls(n, &info);
-    codec_info_write(&out, &info, CODEC_INFO_SPACE);
+    leaf_write_info(&out, &info);
     if (codec_out_ok(&out)) {
         for (struct account_link *at = fabric_first_link(n->fabric); at != NULL; at = at->next) {
             if (at->leafs != NULL)

@@ -146,7 +146,7 @@ static void fill_leaf_view(struct leaf *f, struct leaf_view *v)
                             .account = f->principal.account->name,
                             .port = l->port,
                             .is_spoke = l->peer.spoke,
-                            .is_isolated = f->isolated,
+                            .is_isolated = f->link.peer.isolated,
                             .websocket = l->websocket,
                             .compression = compression_text(
                                 atomic_load_explicit(&l->effective_compression, memory_order_relaxed)),

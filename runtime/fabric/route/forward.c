@@ -90,11 +90,14 @@ static bool write_frame(struct delivery *d, struct origin *from, struct account 
         bare.hdr = SLICE_EMPTY;
         m = &bare;
     }
-    bool leaf = from->cluster.len > 0 && !from->imported && r->leafs;
+    /* The reserved name "_" stands for a leaf node that has named no cluster. */
+    const bool is_unnamed = from->cluster.len == 0 && from->from == FROM_LEAF && r->unnamed_leafs;
+    const slice origin = is_unnamed ? SLICE_LIT("_") : from->cluster;
+    bool leaf = origin.len > 0 && !from->imported && r->leafs;
     struct codec_fabric_event e = {.verb = leaf             ? CODEC_VERB_LMSG
                                            : m->hdr.len > 0 ? CODEC_VERB_HMSG
                                                             : CODEC_VERB_RMSG,
-                                   .msg = {.origin = leaf ? from->cluster : SLICE_EMPTY,
+                                   .msg = {.origin = leaf ? origin : SLICE_EMPTY,
                                            .account = r->account[0] != '\0' ? SLICE_EMPTY : a->name}};
     struct frame_texts texts;
     const bool is_midge = atomic_load_explicit(&to->peer->requeues, memory_order_relaxed);

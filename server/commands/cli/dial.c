@@ -54,14 +54,13 @@ struct net_tls_context *dial_tls(bool verifies)
 }
 
 /* Finds the user's seed on a line of its own. */
-static void read_seed(slice text, const char *source, uint8_t seed[CODEC_NKEY_KEY])
+static void read_seed(slice text, const char *source, struct nkey_seed *seed)
 {
-    enum codec_nkey_kind kind;
     while (text.len > 0) {
         slice line = cli_split(&text, '\n');
         if (slice_starts(line, SLICE_LIT("\xef\xbb\xbf")))
             line = slice_from(line, 3);
-        if (codec_nkey_decode_seed(line, &kind, seed) && kind == CODEC_NKEY_USER)
+        if (nkey_read_seed(line, seed) && seed->kind == CODEC_NKEY_USER)
             return;
     }
     cli_fail(CLI_USAGE, "%s has no seed of a user", source);
@@ -80,18 +79,21 @@ static slice find_jwt(slice text, const char *source)
 
 static void sign(struct codec_connect *c, slice nonce, slice text, const char *source)
 {
-    uint8_t seed[CODEC_NKEY_KEY], key[CODEC_NKEY_KEY], signature[NKEY_SIG];
-    size_t size = codec_base64_size(sizeof signature, CODEC_BASE64_URL_RAW);
-    uint8_t *encoded = cli_alloc(size);
-    char *public = cli_alloc(CODEC_NKEY_PUBLIC);
-    read_seed(text, source, seed);
-    if (!nkey_sign(seed, nonce, signature) || !nkey_public_of_seed(seed, key))
+    struct nkey_seed seed;
+    uint8_t room[NKEY_SIG_MAX];
+    read_seed(text, source, &seed);
+    if (nkey_unsupported(seed.alg) != NULL)
+        cli_fail(CLI_FAILED, "cannot sign with the seed in %s: %s", source, nkey_unsupported(seed.alg));
+    const slice signature = nkey_sign_as(&seed, NKEY_FOR_CLIENT, nonce, room);
+    const slice public = nkey_public_text(&seed, cli_alloc(NKEY_TEXT_MAX));
+    if (signature.len == 0 || public.len == 0)
         cli_fail(CLI_FAILED, "cannot sign with the seed in %s", source);
-    codec_base64_encode(slice_make(signature, sizeof signature), CODEC_BASE64_URL_RAW, encoded);
-    codec_nkey_encode_public(CODEC_NKEY_USER, key, public);
+    size_t size = codec_base64_size(signature.len, CODEC_BASE64_URL_RAW);
+    uint8_t *encoded = cli_alloc(size);
+    codec_base64_encode(signature, CODEC_BASE64_URL_RAW, encoded);
     c->sig = slice_make(encoded, size);
     if (c->jwt.len == 0)
-        c->nkey = slice_make(public, CODEC_NKEY_PUBLIC);
+        c->nkey = public;
 }
 
 /* Kubernetes replaces the file before its token expires, so each connect reads it again. */

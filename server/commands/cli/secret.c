@@ -1,6 +1,6 @@
 #include "server/commands/cli/secret.h"
 
-#include <midge/nkeys.h>
+#include "identity/nkey_text.h"
 #include <limits.h>
 #include <midge/base64.h>
 #include <stdlib.h>
@@ -32,10 +32,9 @@ bool secret_is_reference(const char *text)
 /* Recognizes a seed, a JWT, and the text of a credentials or PEM file. */
 static bool looks_like_secret_contents(const char *source)
 {
-    enum codec_nkey_kind kind;
-    uint8_t seed[CODEC_NKEY_KEY];
+    struct nkey_seed seed;
     return (strchr(source, '\n') != NULL || strlen(source) > PATH_MAX || starts(source, "eyJ") ||
-            starts(source, "---") || codec_nkey_decode_seed(slice_str(source), &kind, seed)) &&
+            starts(source, "---") || nkey_read_seed(slice_str(source), &seed)) &&
            access(source, F_OK) != 0;
 }
 
@@ -84,10 +83,10 @@ slice secret_read(const char *source, const char *what)
 
 void secret_refuse_seed(slice text, const char *what)
 {
-    uint8_t seed[CODEC_NKEY_KEY];
-    enum codec_nkey_kind kind;
+    struct nkey_seed seed;
     for (size_t at = 0; at + CODEC_NKEY_SEED <= text.len; at++) {
-        if (codec_nkey_decode_seed(slice_make(text.ptr + at, CODEC_NKEY_SEED), &kind, seed))
+        if (nkey_read_seed(slice_make(text.ptr + at, CODEC_NKEY_SEED), &seed) ||
+            nkey_read_seed(slice_first(slice_from(text, at), NKEY_LONG_SEED), &seed))
             cli_fail(CLI_USAGE, "%s has a private seed, which is never sent", what);
     }
 }

@@ -21,11 +21,9 @@ static void warn_if_long(slice jwt)
     const size_t line = jwt.len + REST_OF_CONNECT;
     if (line <= CODEC_MAX_CONTROL_LINE)
         return;
-    fprintf(stderr, "midge creds: warning: this JWT has %zu bytes, so %s max_control_line: %zuKB or more\n",
-            jwt.len,
-            line > CODEC_MAX_CONTROL_LINE + GRANTS_JWT_MAX
-                ? "every server needs"
-                : "a Go server, or a midge that sets the key, needs",
+    fprintf(stderr, "midge creds: warning: this JWT has %zu bytes, so %s: %zuKB or more\n", jwt.len,
+            line > GRANTS_CONNECT_MAX ? "every server needs max_connect_line"
+                                      : "a Go server before 2.15.4 needs max_control_line",
             line / 1024 + 1);
 }
 

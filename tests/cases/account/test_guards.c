@@ -987,9 +987,21 @@ static const char *pinning_config(uint8_t account)
 
 enum account_change { RENEW, REVOKE, EXPIRE, DELETE, UNPIN, ACCOUNT_CHANGES };
 
+/* Returns a time of issue after all earlier account JWTs, and before all later ones. */
+static int64_t next_issue(void)
+{
+    char err[JWT_ERROR_MAX];
+    struct jwt *t = jwt_read(slice_str(account_jwt(TRUSTED, OWNER, 0, "")), err);
+    const int64_t issued = t->issued;
+    jwt_unref(t);
+    return issued;
+}
+
 static bool change_owner(enum account_change change)
 {
-    const struct jwt_head self = {.subject = slice_str(token_key(CODEC_NKEY_OPERATOR, TRUSTED)), .issued = 1};
+    const int64_t issued = next_issue();
+    const struct jwt_head self = {.subject = slice_str(token_key(CODEC_NKEY_OPERATOR, TRUSTED)),
+                                  .issued = issued};
     if (change == UNPIN)
         return sim_server_reload(server, pinning_config(IMPORTER));
     if (change != DELETE)

@@ -1,5 +1,6 @@
 /* What ends when a user loses its login: the connections of an account's auth callout, and waiting wills. */
 #include "identity/nkey.h"
+#include "sim/rng.h"
 #include "simulations/guard/guard_rig.h"
 #include "store/format/hash.h"
 
@@ -639,9 +640,10 @@ static void test_a_cluster_checks_the_wills_of_a_crashed_member(void)
     }
 }
 
-static const char *deletion_jwt(uint8_t account)
+static const char *deletion_jwt(uint8_t account, int64_t issued)
 {
-    const struct jwt_head self = {.subject = slice_str(token_key(CODEC_NKEY_OPERATOR, TRUSTED)), .issued = 1};
+    const struct jwt_head self = {.subject = slice_str(token_key(CODEC_NKEY_OPERATOR, TRUSTED)),
+                                  .issued = issued};
     return token_sign(CODEC_NKEY_OPERATOR, TRUSTED, self, "generic",
                       token_format("\"accounts\":[\"%s\"],", account_key(account)));
 }
@@ -664,7 +666,8 @@ static unsigned receivers_after_push(uint64_t seed, const char *before, const ch
         sim_client_send(subscribers[i], "SUB o 1\r\n");
         sim_client_sync(subscribers[i]);
     }
-    const char *jwt = after != NULL ? account_jwt(TRUSTED, IMPORTER, 0, after) : deletion_jwt(IMPORTER),
+    const char *jwt =
+                   after != NULL ? account_jwt(TRUSTED, IMPORTER, 0, after) : deletion_jwt(IMPORTER, wall()),
                *text;
     sim_client_send(admin, "SUB r 1\r\nPUB $SYS.REQ.CLAIMS.%s r %zu\r\n%s\r\n",
                     after != NULL ? "UPDATE" : "DELETE", strlen(jwt), jwt);
@@ -693,7 +696,93 @@ static void test_a_push_is_in_force_at_its_reply(void)
     }
 }
 
+/* ---- claims in any order ---- */
+
+enum { VERSIONS = 8, STEPS = 24 };
+
+/* The version is the JWT's time of issue. It revokes every user but the one of its own number. */
+static const char *version_jwt(uint8_t signer, int64_t version)
+{
+    const char *revoked = "";
+    for (uint8_t user = 1; user <= VERSIONS; user++) {
+        if (user != version)
+            revoked = token_format("%s%s\"%s\":9", revoked, revoked[0] != '\0' ? "," : "",
+                                   token_key(CODEC_NKEY_USER, DEVICE + user));
+    }
+    const struct jwt_head head = {.subject = slice_str(account_key(OWNER)), .issued = version};
+    return token_sign(CODEC_NKEY_OPERATOR, signer, head, "account",
+                      token_format("\"signing_keys\":[\"%s\"],\"revocations\":{%s},\"limits\":{" UNLIMITED
+                                   "\"conn\":-1},",
+                                   account_key(SIGNER), revoked));
+}
+
+static bool is_in_force(int64_t version)
+{
+    struct sim_client *c = connect_to(
+        server, token_format("\"jwt\":\"%s\"", user_jwt(OWNER, (uint8_t)(DEVICE + version), 0, "")));
+    sim_server_run(server, 3 * SECOND);
+    const bool yes = !sim_client_is_closed(c);
+    sim_client_close(c);
+    return yes;
+}
+
+static const char *preloading(bool in_memory, int64_t version)
+{
+    const char *jwt = version_jwt(TRUSTED, version);
+    return operator_config(1, token_format("%sresolver_preload { %s: \"%s\", %s: \"%s\" }",
+                                           in_memory ? "resolver: MEMORY\n" : "", account_key(SYSTEM),
+                                           account_jwt(TRUSTED, SYSTEM, 0, ""), account_key(OWNER), jwt));
+}
+
+/* Draws pushes, preloads, delete requests and restarts. The newest trusted JWT must be in force, unless a
+ * request that is not older has deleted it. */
+static void play_claims(uint64_t seed)
+{
+    enum { PUSH, PUSH_UNTRUSTED, RELOAD, DELETE, RESTART, KINDS };
+    struct rng rng = rng_make(seed, 0);
+    const bool in_memory = seed % 2 == 0;
+    int64_t newest = 1, deleted = 0;
+    start(preloading(in_memory, 1));
+    CU_ASSERT(is_in_force(1)); /* A memory resolver skips the push of an account that is not loaded. */
+    for (int step = 0; step < STEPS; step++) {
+        const int64_t version = rng_between(&rng, 1, 2 + step * (VERSIONS - 1) / STEPS);
+        const uint64_t kind = rng_chance(&rng, 0.4) ? PUSH : rng_below(&rng, in_memory ? DELETE : KINDS);
+        const char *subject = token_format("$SYS.REQ.ACCOUNT.%s.CLAIMS.UPDATE", account_key(OWNER));
+        if (kind <= PUSH_UNTRUSTED) {
+            request(bearer(server, SYSTEM, 0, ""), subject, "_INBOX.r", "",
+                    version_jwt(kind == PUSH ? TRUSTED : UNTRUSTED, version));
+        } else if (kind == RELOAD) {
+            CU_ASSERT(sim_server_reload(server, preloading(in_memory, version)));
+        } else if (kind == DELETE) {
+            request(bearer(server, SYSTEM, 0, ""), "$SYS.REQ.CLAIMS.DELETE", "_INBOX.r", "",
+                    deletion_jwt(OWNER, version));
+            deleted = version >= newest && version > deleted ? version : deleted;
+        } else {
+            sim_server_end(server, SIM_END_POWER);
+            sim_server_again(server, preloading(in_memory, version));
+        }
+        if (kind != PUSH_UNTRUSTED && kind != DELETE && version > newest)
+            newest = version;
+        const bool holds =
+            is_in_force(newest) == (newest > deleted) && (version == newest || !is_in_force(version));
+        CU_ASSERT(holds);
+        if (!holds) {
+            printf("seed %d, step %d of kind %d with version %d: %d is the newest\n", (int)seed, step,
+                   (int)kind, (int)version, (int)newest);
+            break;
+        }
+    }
+    end();
+}
+
+static void test_the_newest_claims_hold_in_any_order(void)
+{
+    for (uint64_t seed = 1; seed <= 8; seed++)
+        play_claims(seed);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(test_the_newest_claims_hold_in_any_order),
     UNIT_TEST(test_a_push_is_in_force_at_its_reply),
     UNIT_TEST(test_a_callout_user_ends_with_the_times_that_it_presented),
     UNIT_TEST(test_a_callout_user_ends_when_the_jwt_that_it_presented_is_revoked),

@@ -18,6 +18,7 @@ const LOGINS = {
 const NOT_DRAWN = {
     'Top level syslog': 'A test cannot own the socket of the local syslog. remote_syslog takes the same path.',
     'Top level safe_defaults': 'It only sets other keys, some of which need a restart.',
+    'Top level operator': 'trust.mjs renews an operator.',
     'ocsp urls': 'It is always an error.',
     'mqtt consumer_replicas': 'It has no effect.',
     'jetstream confirm_change': 'Only a start reads it.',
@@ -46,6 +47,7 @@ export function changesOf(site) {
     });
     for (const key of ['check_targets', 'check_reads'])
         add('hardening', ALL, '', { [key]: (top) => (top.hardening = { ...top.hardening, [key]: false }) });
+    add('Top level', ALL, '', { max_connect_line: 32768, allowed_algorithms: ['ed25519'] });
     for (const bytes of [4096, 1 << 20])
         add('Top level', ALL, '', { max_payload: bytes }, 'payload');
     add('Top level', HUB, '', { max_payload: 4096 }, 'payload');
@@ -61,7 +63,7 @@ export function changesOf(site) {
     }
     add('tls', LEAF, 'tls', { timeout: 20 });
     add('tls.ocsp_peer', LEAF, 'tls.ocsp_peer', { verify: true }, 'ocsp peers');
-    add('ocsp', LEAF, 'ocsp', { mode: 'always', url: (ocsp) => Object.assign(ocsp, { mode: 'always', url: site.authority.url }) });
+    add('ocsp', LEAF, 'ocsp', { mode: 'always', allowed_clockskew: '1m', url: (ocsp) => Object.assign(ocsp, { mode: 'always', url: site.authority.url }) });
     add('ocsp_cache', LEAF, 'ocsp_cache', { type: 'none', local_store: site.path('ocsp2'), preserve_revoked: true, save_interval: 100 });
 
     add('authorization', ALL, 'authorization', { timeout: 20, users: [{ user: 'newcomer', password: 'p' }], default_permissions: { publish: 'x' } });

@@ -128,7 +128,7 @@ static void test_subscribe_is_matched_as_literal(void)
     CU_ASSERT(sub(p, "foo.a", "anyq"));
     permissions_unref(p);
     p = make(NULL, NULL, NULL, "foo.*", 0, 0);
-    CU_ASSERT_FALSE(sub(p, "foo.>", ""));
+    CU_ASSERT(sub(p, "foo.>", ""));
     CU_ASSERT_FALSE(sub(p, "foo.*", ""));
     CU_ASSERT_FALSE(sub(p, "foo.a", ""));
     CU_ASSERT(sub(p, "foo.a.b", ""));

@@ -1,6 +1,7 @@
 /* Sealed messages: the vector of accounts-auth section 2, and what is refused.
  *
  * covers: AA-9 AA-11 */
+#include "identity/nkey.h"
 #include "identity/xkey.h"
 #include "unit.h"
 #include <sodium.h>
@@ -63,5 +64,26 @@ static void test_refusals(void)
     refused(us, all, "nkeys: encrypted input wrong version");
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(test_vector), UNIT_TEST(test_refusals)};
+/* With OpenSSL before 3.5 there is no such key. */
+static void test_x_wing(void)
+{
+    const struct nkey_seed a = {CODEC_NKEY_CURVE, NKEY_X_WING, {1}}, b = {CODEC_NKEY_CURVE, NKEY_X_WING, {2}};
+    char rooms[2][NKEY_TEXT_MAX];
+    uint8_t sealed[XKEY_X_WING_MORE + 5], plain[sizeof sealed], nonce[XKEY_NONCE] = {};
+    size_t len = 0;
+    const slice sender = nkey_public_text(&a, rooms[0]), recipient = nkey_public_text(&b, rooms[1]);
+    const slice all = slice_make(sealed, sizeof sealed);
+    CU_ASSERT_EQUAL(sender.len == 0, nkey_unsupported(NKEY_X_WING) != NULL);
+    if (sender.len == 0)
+        return;
+    CU_ASSERT_PTR_NULL(xkey_seal(a.secret, recipient, nonce, SLICE_LIT("hello"), sealed));
+    CU_ASSERT(xkey_open(b.secret, sender, all, plain, &len) == NULL &&
+              slice_eq_str(slice_make(plain, len), "hello"));
+    CU_ASSERT_PTR_NOT_NULL(xkey_open(b.secret, recipient, all, plain, &len));
+    sealed[sizeof sealed - 20] ^= 1;
+    CU_ASSERT_PTR_NOT_NULL(xkey_open(b.secret, sender, all, plain, &len));
+}
+
+static const struct unit_test tests[] = {UNIT_TEST(test_vector), UNIT_TEST(test_refusals),
+                                         UNIT_TEST(test_x_wing)};
 UNIT_MAIN("xkey", tests)

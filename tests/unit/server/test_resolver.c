@@ -32,6 +32,21 @@ static struct made make_named(uint8_t letter, int64_t expires, const char *name)
     return m;
 }
 
+/* Opens a resolver that trusts the signer of make_named. */
+static struct resolver *open_trusting(const struct opt_operator *o, struct disk *disk, int64_t now,
+                                      char err[RESOLVER_ERROR_MAX])
+{
+    uint8_t seed[CODEC_NKEY_KEY] = {1}, key[CODEC_NKEY_KEY];
+    char text[CODEC_NKEY_PUBLIC];
+    CU_ASSERT_FATAL(nkey_public_of_seed(seed, key));
+    codec_nkey_encode_public(CODEC_NKEY_OPERATOR, key, text);
+    const slice trusted = slice_make(text, sizeof text);
+    struct trust *trust = trust_new(&(struct trust_config){.keys = &trusted, .key_count = 1}, err);
+    struct resolver *r = resolver_open(o, trust, disk, now, err);
+    trust_unref(trust);
+    return r;
+}
+
 static slice whole(const struct made *m)
 {
     return slice_make(m->text, m->len);
@@ -72,7 +87,7 @@ static void test_expired(void)
     char dir[] = "/tmp/midge-resolver.XXXXXX", err[RESOLVER_ERROR_MAX];
     CU_ASSERT_PTR_NOT_NULL_FATAL(mkdtemp(dir));
     struct opt_operator o = {.resolver = {.kind = OPT_RESOLVER_FULL, .dir = slice_str(dir)}};
-    struct resolver *r = resolver_open(&o, disk_posix(), 1000, err);
+    struct resolver *r = open_trusting(&o, disk_posix(), 1000, err);
     CU_ASSERT_PTR_NOT_NULL_FATAL(r);
     struct made all[] = {make(1, 2000), make(2, 0)};
     CU_ASSERT_PTR_NULL(save(r, &all[0], 1000));
@@ -83,7 +98,7 @@ static void test_expired(void)
     CU_ASSERT(!is_kept(dir, &all[0]) && is_kept(dir, &all[1]));
     CU_ASSERT_EQUAL(resolver_count(r), 1);
     char renamed[200];
-    snprintf(renamed, sizeof renamed, "%s/%.*s.jwt.deleted", dir, CODEC_NKEY_PUBLIC, all[0].account);
+    snprintf(renamed, sizeof renamed, "%s/%.*s.jwt.expired", dir, CODEC_NKEY_PUBLIC, all[0].account);
     CU_ASSERT_EQUAL(unlink(renamed), 0);
     resolver_close(r);
     clean(dir, all, 2);
@@ -97,7 +112,7 @@ static void test_cache(void)
     struct opt_operator o = {
         .resolver = {
             .kind = OPT_RESOLVER_CACHE, .dir = slice_str(dir), .limit = 2, .ttl_ns = INT64_C(100000000000)}};
-    struct resolver *r = resolver_open(&o, disk_posix(), 1000, err);
+    struct resolver *r = open_trusting(&o, disk_posix(), 1000, err);
     CU_ASSERT_PTR_NOT_NULL_FATAL(r);
     struct made all[] = {make(1, 0), make(2, 0), make(3, 0)};
     CU_ASSERT_PTR_NULL(save(r, &all[0], 1000));
@@ -122,7 +137,7 @@ static void test_of_one_second(void)
         char dir[] = "/tmp/midge-resolver.XXXXXX", err[RESOLVER_ERROR_MAX];
         CU_ASSERT_PTR_NOT_NULL_FATAL(mkdtemp(dir));
         struct opt_operator o = {.resolver = {.kind = OPT_RESOLVER_FULL, .dir = slice_str(dir)}};
-        struct resolver *r = resolver_open(&o, disk_posix(), 1000, err);
+        struct resolver *r = open_trusting(&o, disk_posix(), 1000, err);
         CU_ASSERT_PTR_NOT_NULL_FATAL(r);
         CU_ASSERT_PTR_NULL(resolver_save(r, whole(&all[i]), all[i].token, true, 1000));
         CU_ASSERT(resolver_keeps(r, all[i].token));
@@ -157,13 +172,13 @@ static void test_only_a_push_replaces_an_unreadable_file(void)
                                    .preload_count = 1};
     ops.open = open_without_reads;
     for (int start = 0; start < 2; start++) {
-        struct resolver *r = resolver_open(&o, start == 0 ? disk_posix() : &disk, 1000, err);
+        struct resolver *r = open_trusting(&o, start == 0 ? disk_posix() : &disk, 1000, err);
         CU_ASSERT_PTR_NOT_NULL_FATAL(r);
         CU_ASSERT_EQUAL(resolver_keeps(r, all[1].token), start == 0);
         CU_ASSERT_PTR_NULL(save(r, &all[0], 1000));
         resolver_close(r);
     }
-    struct resolver *r = resolver_open(&o, &disk, 1000, err);
+    struct resolver *r = open_trusting(&o, &disk, 1000, err);
     CU_ASSERT_PTR_NOT_NULL_FATAL(r);
     CU_ASSERT_PTR_NOT_NULL(resolver_save(r, whole(&all[1]), all[1].token, true, 1000));
     CU_ASSERT_PTR_NULL(resolver_load(r, preload.account, 1000, err));
@@ -200,7 +215,7 @@ static void test_ahead(void)
                                     .trusted_count = 1,
                                     .preloads = preloads,
                                     .preload_count = ALL} };
-    struct resolver *r = resolver_open(&o.operator, disk_posix(), 1000, err);
+    struct resolver *r = open_trusting(&o.operator, disk_posix(), 1000, err);
     struct jwt_account_set *s = jwt_account_set_new(&o, NULL, why);
     CU_ASSERT_FATAL(r != NULL && s != NULL);
     for (size_t i = 0; i < JWT_ACCOUNT_SET_FEW; i++) {
@@ -225,7 +240,7 @@ static void test_memory(void)
 {
     char err[RESOLVER_ERROR_MAX];
     struct opt_operator o = {.resolver = {.kind = OPT_RESOLVER_MEMORY}};
-    struct resolver *r = resolver_open(&o, disk_posix(), 1000, err);
+    struct resolver *r = open_trusting(&o, disk_posix(), 1000, err);
     struct made m = make_named(1, 3000, "A"), later = make_named(1, 4000, "B");
     CU_ASSERT_PTR_NOT_NULL_FATAL(r);
     CU_ASSERT_PTR_NULL(resolver_load(r, m.token->subject, 1000, err));
@@ -239,39 +254,6 @@ static void test_memory(void)
     resolver_close(r);
     jwt_unref(m.token);
     jwt_unref(later.token);
-}
-
-/* The order in which a server hears of a deletion, a restoration and a second deletion does not matter. */
-static void test_deletions_converge(void)
-{
-    struct made m = make(1, 0);
-    slice account = slice_make(m.account, sizeof m.account);
-    struct jwt_text *request = jwt_text_new(SLICE_LIT("request"));
-    struct deletions here = {0}, there = {0};
-    char lines[3][128];
-    struct codec_out out[3];
-    for (size_t step = 0; step < 3; step++) {
-        if (step == 1)
-            deletions_restore(&here, account);
-        else
-            CU_ASSERT(deletions_add(&here, account, 1000, request));
-        CU_ASSERT_EQUAL(deletions_cover(&here, account, 1000), step != 1);
-        CU_ASSERT_FALSE(deletions_cover(&here, account, 1001));
-        out[step] = codec_out_on(lines[step], sizeof lines[step]);
-        deletions_write_line(&here, &(size_t){0}, &out[step]);
-    }
-    for (size_t step = 3; step-- > 0;) {
-        struct deletion e = {.request = request};
-        slice line = codec_out_slice(&out[step]);
-        CU_ASSERT(slice_eq_str(deletions_read_request(&line), "request") && deletions_read_record(&line, &e));
-        CU_ASSERT_EQUAL(deletions_merge(&there, &e), step == 2);
-        CU_ASSERT_FALSE(deletions_read_record(&line, &e));
-    }
-    CU_ASSERT(deletions_hash(&here) == deletions_hash(&there) && deletions_cover(&there, account, 1000));
-    deletions_free(&here);
-    deletions_free(&there);
-    jwt_text_unref(request);
-    jwt_unref(m.token);
 }
 
 /* A push rebuilds the accounts table, which must not verify any activation again. */
@@ -300,8 +282,7 @@ static void test_activations_are_read_once(void)
     jwt_unref(m.token);
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(test_deletions_converge),
-                                         UNIT_TEST(test_activations_are_read_once),
+static const struct unit_test tests[] = {UNIT_TEST(test_activations_are_read_once),
                                          UNIT_TEST(test_ahead),
                                          UNIT_TEST(test_only_a_push_replaces_an_unreadable_file),
                                          UNIT_TEST(test_expired),

@@ -117,6 +117,8 @@ static enum consumer_verdict deliver(void *ctx, const struct consumer_message *m
                                     .may_retry = true};
     assert(!s->loop->env->one_thread || consumer_config(c->engine)->deliver_subject.len == 0 ||
            consumer_has_effect(consumer_config(c->engine), EFFECT_DELIVER, m->to));
+    if (js_importer_has_left(c, m->to))
+        return CONSUMER_NO_INTEREST;
     s->delivery->denied_shown = false;
     switch (js_shard_send(s, c->stream->account, &out)) {
     case DELIVERY_YES:

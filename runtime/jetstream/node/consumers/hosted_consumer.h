@@ -75,23 +75,29 @@ enum store_rc consumer_instance_close(struct consumer_instance *, bool deleted, 
  * two seconds at most. The Go server grants the same time. Requests from clients of this cluster never wait.
  *
  * Requests beyond the bound of HELD_EARLY_PULLS go on at once. The queue also keeps the pulls of a suspended
- * consumer. */
+ * consumer.
+ *
+ * The reply subject of a pull that another server has imported always has interest, by a wildcard. So the
+ * file also remembers the worker's own reply subject, which the request names in its client info. */
 
 /* Part of a hosted consumer; zeroed at first. */
 struct early_pulls {
     struct held_queue queue;
     struct held_budget budget;
-    struct net_timer timer;      /* ends the wait of the first request */
-    struct sublist_watch *watch; /* Watches for new subscriptions while requests wait. */
+    struct net_timer timer;          /* ends the wait of the first request */
+    struct sublist_watch *watch;     /* Watches for new subscriptions while requests wait. */
+    struct imported_pull **imported; /* a cache by the hash of the reply subject; NULL until the first */
 };
 
 /* Returns whether a message on the subject would reach a subscriber, also by a gateway's reply mapping. */
 bool js_reply_has_interest(const struct hosted_consumer *, slice subject);
+/* Returns whether the subject is the reply of an imported pull whose worker has left. */
+bool js_importer_has_left(const struct hosted_consumer *, slice subject);
 /* Returns true if it has copied the request, and gives it to the consumer later. */
 bool early_pulls_hold(struct hosted_consumer *, const struct internal_msg *);
 /* Gives the consumer the requests that have interest now, or are overdue. */
 void early_pulls_release(void *hosted_consumer);
-/* Drops the requests that wait. */
+/* Drops the requests that wait, and frees everything. */
 void early_pulls_close(struct hosted_consumer *);
 
 /* ==== hosted_consumer.c */

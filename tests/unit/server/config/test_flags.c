@@ -163,7 +163,7 @@ static void test_actions(void)
 /* covers: CF-128 CF-139 */
 static void test_texts(void)
 {
-    CU_ASSERT_EQUAL(strlen(flags_usage), 3845);
+    CU_ASSERT_EQUAL(strlen(flags_usage), 3944);
     struct arena *a = arena_new(0);
     slice help = flags_tls_help(a);
     int suites = 0, curves = 0;

@@ -1,0 +1,23 @@
+/* account_hashes.h: replaces {{account-hash()}}, {{account-hash-import()}} and {{account-hash-leaf-remote()}}
+ * in a subject by the hash of an account's name. That happens once, when a mapping, an export, an import or a
+ * leaf node's deny list is set up. The functions are pure. */
+#ifndef ACCOUNT_ACCOUNT_HASHES_H
+#define ACCOUNT_ACCOUNT_HASHES_H
+
+#include "account/share.h"
+#include "base/arena.h"
+
+/* The accounts that the three functions stand for. A function whose account is empty is not available. */
+struct hashed_accounts {
+    slice own, exporter, remote;
+};
+
+/* Resolves *subject, which may then point into the arena. Returns NULL, or a static text that says why a
+ * function is not resolved. Its token then becomes `*`, so that a deny list fails closed. */
+const char *account_hashes_resolve(slice *subject, const struct hashed_accounts *, struct arena *);
+/* Resolves the subjects of an import, and returns the same. */
+const char *import_resolve_hashes(struct import_config *, slice importer, struct arena *);
+/* Returns whether a token of the subject has the form {{...}} of a function. */
+bool account_hashes_has_function(slice subject);
+
+#endif
