@@ -1,5 +1,6 @@
 /* The oracles of the generated programs find planted faults. The linker puts the __wrap_ functions in the
  * place of the server's own. */
+#include "jetstream/catalog/catalog.h"
 #include "jetstream/config/stream_store.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/stream/stream.h"
@@ -20,7 +21,9 @@ static enum fault {
     ACK_TAKES_THE_NEXT_JOB,
     ROLLUP_TAKES_ALL_SUBJECTS,
     BACKUP_STOPS_AT_ITS_END,
-    ROLLBACK_GOES_UNNOTICED
+    ROLLBACK_GOES_UNNOTICED,
+    UPDATE_MAY_DROP_A_FILTER,
+    UPDATE_TAKES_ANY_FILTER
 } fault;
 
 enum store_rc __real_consumer_state_decode(struct consumer_state *, slice, char *, size_t);
@@ -123,6 +126,66 @@ static void an_unnoticed_rollback_is_found(void)
     CU_ASSERT_PTR_NULL(program_run_cluster(seed, NULL));
 }
 
+/* A creation calls this function from its own file, so only an update gets the wrapper. */
+bool __real_catalog_check_filters(const struct catalog_stream *, slice, const struct consumer_config *,
+                                  struct js_failure *);
+bool __wrap_catalog_check_filters(const struct catalog_stream *, slice, const struct consumer_config *,
+                                  struct js_failure *);
+bool __wrap_catalog_check_filters(const struct catalog_stream *s, slice name, const struct consumer_config *c,
+                                  struct js_failure *f)
+{
+    return (fault == UPDATE_MAY_DROP_A_FILTER && c->filter_subject.len + c->filter_subjects.count == 0) ||
+           __real_catalog_check_filters(s, name, c, f);
+}
+
+static bool is_creating;
+
+enum catalog_verdict __real_catalog_stream_create(struct catalog_account *, struct stream_config *, bool,
+                                                  int64_t, struct catalog_stream **, struct js_failure *);
+enum catalog_verdict __wrap_catalog_stream_create(struct catalog_account *, struct stream_config *, bool,
+                                                  int64_t, struct catalog_stream **, struct js_failure *);
+enum catalog_verdict __wrap_catalog_stream_create(struct catalog_account *a, struct stream_config *c,
+                                                  bool pedantic, int64_t now, struct catalog_stream **made,
+                                                  struct js_failure *f)
+{
+    is_creating = true;
+    const enum catalog_verdict verdict = __real_catalog_stream_create(a, c, pedantic, now, made, f);
+    is_creating = false;
+    return verdict;
+}
+
+/* Hides the invalid filter from the checks, except in a creation. */
+bool __real_stream_config_check(struct stream_config *, const struct stream_rules *, struct js_failure *);
+bool __wrap_stream_config_check(struct stream_config *, const struct stream_rules *, struct js_failure *);
+bool __wrap_stream_config_check(struct stream_config *c, const struct stream_rules *r, struct js_failure *f)
+{
+    const slice filter = c->sources.count > 0 ? stream_config_source(c, 0)->filter_subject : SLICE_EMPTY;
+    if (fault != UPDATE_TAKES_ANY_FILTER || is_creating || !slice_eq_str(filter, "s..>"))
+        return __real_stream_config_check(c, r, f);
+    ((struct stream_source *)c->sources.items)->filter_subject = SLICE_LIT("s.a.>");
+    const bool ok = __real_stream_config_check(c, r, f);
+    ((struct stream_source *)c->sources.items)->filter_subject = SLICE_LIT("s..>");
+    return ok;
+}
+
+/* Plays only the programs that have a work queue or the invalid filter, because the others cost time. */
+static const char *run_if_concerned(uint64_t seed, FILE *log)
+{
+    char *program = program_generate(seed, false);
+    const bool concerned = strstr(program, fault == UPDATE_MAY_DROP_A_FILTER ? "workqueue" : "s..>") != NULL;
+    free(program);
+    return concerned ? program_run_single(seed, log) : NULL;
+}
+
+static void an_update_that_skips_a_check_is_found(void)
+{
+    for (fault = UPDATE_MAY_DROP_A_FILTER; fault <= UPDATE_TAKES_ANY_FILTER; fault++) {
+        const char *failure = program_run_single(sim_seeds_find(5 * SEEDS_TO_FIND, run_if_concerned), NULL);
+        CU_ASSERT(failure != NULL && strstr(failure, " uncreatable: ") != NULL);
+    }
+    fault = NO_FAULT;
+}
+
 static void what_only_an_event_changes_is_found_and_shrunk(void)
 {
     fault = START_FORGETS_REDELIVERIES;
@@ -223,5 +286,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_loss_in_both_worlds_is_found),
     UNIT_TEST(a_backup_without_the_replacing_messages_is_found),
     UNIT_TEST(an_unnoticed_rollback_is_found),
+    UNIT_TEST(an_update_that_skips_a_check_is_found),
 };
 UNIT_MAIN("generated programs with planted faults", tests)

@@ -7,6 +7,7 @@
  *    world.c       the servers of a world, their health and their replicas
  *    divergence.c  notices a replica that its server replaces
  *    steps.c       the table of verbs, and the steps that are API requests
+ *    creatable.c   checks the result of an update by the rules of a creation
  *    messages.c    the steps that publish, fetch and acknowledge
  *    disturb.c     applies events (sim/events.h) to the subject
  *    backup.c      checks a backup that runs during a step
@@ -248,6 +249,10 @@ void perform_ack(struct world *, const struct step *, struct json *replies);
 void perform_direct_get(struct world *, const struct step *, struct json *replies);
 /* Forgets the deliveries of a consumer, or of all consumers of a stream. */
 void forget_deliveries(struct world *, const char *target);
+
+/* ---- creatable.c ---- */
+/* Reports a configuration that an update of the step's target has returned, if a creation would refuse it. */
+void creatable_check(struct world *, const struct json *config);
 
 /* ---- disturb.c ---- */
 /* Plays a step with the verb "event". */

@@ -89,8 +89,8 @@ static void perform_stream(struct world *w, const struct step *step, struct json
 
 static void perform_update(struct world *w, const struct step *step, struct json *replies)
 {
-    (void)save_stream(w, "UPDATE", json_copy(json_get(world_stream(w, step->target)->info, "config")),
-                      replies);
+    if (save_stream(w, "UPDATE", json_copy(json_get(world_stream(w, step->target)->info, "config")), replies))
+        creatable_check(w, json_get(replies->first, "config"));
 }
 
 static void perform_delete(struct world *w, const struct step *step, struct json *replies)
@@ -145,6 +145,8 @@ static void perform_edit(struct world *w, const struct step *step, struct json *
     if (json_true_at(world_consumer(w, step->target), "config.sourcing")) /* The request resets it. */
         forget_deliveries(w, step->target);
     save_consumer(w, step, json_copy(json_get(world_consumer(w, step->target), "config")), replies);
+    if (sim_error_of(replies->first) == 0)
+        creatable_check(w, json_get(replies->first, "config"));
 }
 
 static void perform_drop(struct world *w, const struct step *step, struct json *replies)
