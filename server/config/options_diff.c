@@ -896,6 +896,25 @@ static slice flags_text(struct compare *c, const struct options *o)
     return arena_printf(c->arena, "%.*s]", S(text));
 }
 
+static void compare_features(struct compare *c)
+{
+    if (slice_eq(flags_text(c, c->a), flags_text(c, c->b)))
+        return;
+    const slice unknown = options_features_text(c->b, false, c->arena);
+    bool logged = unknown.len > 0;
+    for (enum opt_feature f = 0; f < OPT_FEATURES; f++) {
+        if (options_feature(c->a, f) == options_feature(c->b, f))
+            continue;
+        changed(c, OPTIONS_AREA_LABELS, "Reloaded: feature_flags %s = %s", options_feature_name(f),
+                options_feature(c->b, f) ? "true" : "false");
+        logged = true;
+    }
+    if (unknown.len > 0)
+        changed(c, OPTIONS_AREA_LABELS, "Reloaded: feature_flags, unsupported: %.*s", S(unknown));
+    if (!logged)
+        changed(c, OPTIONS_AREA_LABELS, "Reloaded: feature_flags");
+}
+
 static void compare_labels(struct compare *c)
 {
     const struct options *a = c->a, *b = c->b;
@@ -910,7 +929,7 @@ static void compare_labels(struct compare *c)
                slice_eq(a->metadata.items[i].value, b->metadata.items[i].value);
     if (!same)
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: metadata");
-    fixed_text(c, "FeatureFlags", flags_text(c, a), flags_text(c, b));
+    compare_features(c);
 }
 
 static void compare_last(struct compare *c)

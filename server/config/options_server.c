@@ -292,7 +292,8 @@ static const struct opt_key keys[] = {
             OPT_REACH(OPT_LIVE, OPT_UNRELATED), "Tags for JetStream placement, also shown in monitoring."),
     OPT_KEY("server_metadata", OPT_SET("map of strings", opt_read_metadata), OPT_NONE,
             OPT_REACH(OPT_LIVE, OPT_UNRELATED), "Labels shown in monitoring and events."),
-    OPT_KEY("feature_flags", OPT_SET("map of booleans", opt_read_features), OPT_NONE, OPT_RESTART_CUSTOM,
+    OPT_KEY("feature_flags", OPT_SET("map of booleans", opt_read_features), OPT_NONE,
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED),
             "Switches `js_ack_fc_v2`, `js_api_reply_v2`, `js_snapshot_sources` (off by default) and "
             "`js_raft_delete_range` (on). Unknown names are ignored."),
     OPT_KEY("max_connections max_conn", OPT_FIELD_SET(OPT_INTEGER, max_connections, set_max_connections),

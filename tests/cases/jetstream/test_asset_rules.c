@@ -159,6 +159,30 @@ static void nothing_is_sent_to_reserved_subjects(void)
     end();
 }
 
+static void a_reload_switches_feature_flags(void)
+{
+    char before[128], after[128];
+    begin(1, "domain: edge");
+    CU_ASSERT(stream("CREATE", "S", "'subjects':['s.>']") == 0 &&
+              consumer("C", "", "'ack_policy':'explicit'") == 0);
+    CU_ASSERT_EQUAL(stream("CREATE", "M", "'mirror':{'name':'O','external':{'api':'$JS.hub.API'}}"), 0);
+    load(2, 1);
+    fetch(before);
+    rig.more = "feature_flags { js_ack_fc_v2: true, js_api_reply_v2: true }";
+    CU_ASSERT(rig_reload(&rig, 0));
+    fetch(after);
+    CU_ASSERT(strstr(before, "$JS.ACK.S.C.") == before && strstr(after, "$JS.ACK.edge.") == after);
+    settle(before, "");
+    settle(after, "");
+    CU_ASSERT_EQUAL(info("CONSUMER.INFO.S.C", "num_ack_pending"), 0);
+    /* The reply subject names the domain of the mirror, and not that of its origin. */
+    struct sim_msg *request =
+        sim_conn_take(&conn, sim_conn_subscribe(&conn, "$JS.hub.API.>"), 20 * RIG_SECOND);
+    CU_ASSERT(request != NULL && strstr(request->reply, "$JSC.R.edge.") == request->reply);
+    free(request);
+    end();
+}
+
 /* ---- consumers ---- */
 
 #define FEED "'ack_policy':'flow_control','deliver_subject':'feed','idle_heartbeat':"
@@ -318,6 +342,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_update_is_checked_like_a_creation),
     UNIT_TEST(a_repeated_creation_succeeds),
     UNIT_TEST(nothing_is_sent_to_reserved_subjects),
+    UNIT_TEST(a_reload_switches_feature_flags),
     UNIT_TEST(a_source_uses_a_consumer_with_a_long_heartbeat),
     UNIT_TEST(a_reset_finds_the_last_values_again),
     UNIT_TEST(the_floor_stays_below_pending_deliveries),

@@ -39,7 +39,8 @@ export function changesOf(site) {
 
     add('Top level', HUB, '', { client_advertise: 'public.invalid:4000', proxy_protocol_from: ['127.0.0.0/8'] });
     add('Top level', ALL, '', {
-        server_tags: ['Zone:1'], server_metadata: { rack: '7' }, max_connections: 500, max_control_line: 16384, ping_interval: '1m', ping_max: 5,
+        server_tags: ['Zone:1'], server_metadata: { rack: '7' }, feature_flags: { js_snapshot_sources: true },
+        max_connections: 500, max_control_line: 16384, ping_interval: '1m', ping_max: 5,
         write_deadline: '20s', no_fast_producer_stall: true, busy_poll: false, rate_limit: RATE, dead_letter_subjects: { A: ['dead.>'] },
         connect_error_reports: 9, reconnect_error_reports: 9, mappings: { from: 'to' }, http_local_only: true,
         http_origins: ['https://dashboard.invalid'], prof_block_rate: 1, debug: true,
