@@ -48,13 +48,21 @@ void client_subs_exceeded(struct client *c)
                     c->label);
 }
 
+/* Returns true for the usual form of one inbox, which some clients subscribe to for each request. */
+static inline bool is_usual_inbox(slice subject)
+{
+    const size_t at = sizeof "_INBOX." - 1;
+    return subject.len > at && slice_starts(subject, SLICE_LIT("_INBOX.")) && subject.ptr[at] != '*' &&
+           subject.ptr[at] != '>';
+}
+
 /* An MQTT filter may be wider than the allow list, and then gets the messages that the list admits. */
 static bool is_admitted(const struct client *c, slice subject, slice queue)
 {
-    return c->speech != NULL
-               ? client_may_subscribe_part(c, subject, queue)
-               : permissions_subscribe(c->principal.perms, subject, queue) &&
-                     (c->principal.perms == NULL || !client_is_kept_from_inbox(c, subject, subject));
+    return c->speech != NULL ? client_may_subscribe_part(c, subject, queue)
+                             : permissions_subscribe(c->principal.perms, subject, queue) &&
+                                   (c->principal.perms == NULL || is_usual_inbox(subject) ||
+                                    !client_is_kept_from_inbox(c, subject, subject));
 }
 
 static void warn_if_wide(const struct client *c, const struct sub *sub)
@@ -100,17 +108,21 @@ static bool may_subscribe(struct client *c, const struct codec_client_sub *ev)
     return true;
 }
 
+static bool may_match_foreign_inbox(const struct permissions *p, slice subject)
+{
+    return permissions_begins_with_wildcard(subject)
+               ? permissions_guard_inbox(p, SLICE_LIT("_INBOX"))
+               : permissions_guard_inbox(p, subject) && !permissions_is_one_inbox(subject);
+}
+
 /* Returns whether client_take.c must check each message of the subscription. */
 static bool needs_filter(const struct principal *p, slice subject, slice queue)
 {
     const bool may_be_inbox = slice_starts(subject, SLICE_LIT("_INBOX")) ||
                               slice_starts(subject, SLICE_LIT("*")) || slice_eq_str(subject, ">");
     return (may_be_inbox && p->checks_deliveries) ||
-           (p->perms != NULL &&
-            (permissions_needs_filter(p->perms, subject, queue) ||
-             (permissions_guard_inbox(p->perms, subject) && !permissions_is_one_inbox(subject)) ||
-             (permissions_begins_with_wildcard(subject) &&
-              permissions_guard_inbox(p->perms, SLICE_LIT("_INBOX")))));
+           (p->perms != NULL && (permissions_needs_filter(p->perms, subject, queue) ||
+                                 (!is_usual_inbox(subject) && may_match_foreign_inbox(p->perms, subject))));
 }
 
 /* 0, -EINVAL for a subject that is none, or -ENOMEM. */
