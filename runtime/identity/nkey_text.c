@@ -11,7 +11,7 @@ enum { LETTER_P = 15, LETTER_Q = 16, LETTER_S = 18 };
 
 static const struct {
     const char *name, *hash;
-    char letter;
+    uint8_t letter;
     uint32_t digit; /* the letter's value in base32 */
     size_t raw, digest;
 } algs[NKEY_ALGS] = {
@@ -56,8 +56,9 @@ static void put_header(uint8_t *to, uint32_t bits, size_t size)
 /* Sets *kind from the first letter. Returns false if no key of that kind has the algorithm. */
 static bool read_kind(slice text, enum nkey_alg alg, enum codec_nkey_kind *kind)
 {
-    *kind = (enum codec_nkey_kind)((text.ptr[0] - 'A') * 8 & 0xff);
-    return alg == NKEY_X_WING ? text.ptr[0] == 'X' : memchr("ACNOU", text.ptr[0], 5) != NULL;
+    const int first = text.ptr != NULL && text.len > 0 ? text.ptr[0] : 'Z';
+    *kind = (enum codec_nkey_kind)((first - 'A') * 8 & 0xff);
+    return alg == NKEY_X_WING ? first == 'X' : first != 0 && strchr("ACNOU", first) != NULL;
 }
 
 /* Copies the `len` bytes after the header to `to`. Returns false unless the text is their only encoding. */

@@ -8,6 +8,7 @@
 #include "server/operator/deletions.h"
 #include "server/process/parallel_for.h"
 #include "store/files.h"
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -98,6 +99,7 @@ static void remove_entry(struct resolver *r, struct kept *k)
 
 static void describe(struct kept *k, const struct jwt *t)
 {
+    assert(k != NULL);
     memcpy(k->hash, t->hash, sizeof k->hash);
     k->expires = t->expires;
     k->issued = t->issued;
@@ -610,6 +612,7 @@ void resolver_inherit(struct resolver *r, const struct resolver *old)
 {
     for (size_t i = 0; r->o.kind == OPT_RESOLVER_MEMORY && old != NULL && i < r->count; i++) {
         struct kept *k = &r->list[i];
+        assert(r->list != NULL);
         const struct kept *was = find(old, slice_str(k->account));
         if (was == NULL || was->text == NULL || memcmp(was->hash, k->hash, sizeof k->hash) == 0)
             continue;
