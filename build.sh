@@ -22,7 +22,7 @@ Without apt-get or root, it names what is missing, and goes on if that is option
   test [TYPE] all         run all tests of the gate and of the full run that suit one build
   test [TYPE] PATTERN     build and run the tests whose name matches
   full [AREA...]          run what the gate leaves out: its tests in the other builds, the searches for planted bugs,
-                          clang-tidy's deep analysis, and without an area the build of the benchmarks. The areas are
+                          clang-tidy's analyzer, and without an area the build of the benchmarks. The areas are
                           store, raft, jetstream, mqtt, fabric, guards, http, tier, codec and server.
   soak [MINUTES]          run the full run, all other tests and the long campaigns: fresh seeds, the topology matrix,
                           real faults, fuzzers (60)

@@ -6,9 +6,9 @@
 #   Python       flake8; mypy outside tests/
 #   JavaScript   ESLint; TypeScript and Prettier for the annotations and the layout of the console
 #
-# clang-tidy reads tests/ and fuzz/ without its slow analyzer. It and ESLint leave out the files of lint_exempt.txt.
+# clang-tidy and ESLint leave out the files of lint_exempt.txt.
 #
-# lint.sh deep: runs only clang-tidy, whose analyzer then follows ten times as many paths. It belongs to the full run.
+# lint.sh deep: runs only clang-tidy, and with its slow analyzer, which leaves out tests/ and fuzz/. It belongs to the full run.
 # lint.sh cppcheck: runs only cppcheck, which is too slow for the gate and belongs to the soak run.
 #
 # clang-tidy and cppcheck leave out the files that passed before and have not changed. Their results are in the user's

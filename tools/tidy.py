@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs clang-tidy over C files: tidy.py [--shallow] BUILD-FOLDER FILE...
 
-With --shallow, the analyzer follows fewer paths through each function.
+With --shallow, it leaves out the analyzer, which takes four fifths of the time.
 
 A file that passed before is left out as long as it, what it includes, its flags, the checks and the tool are the same:
 an empty file in the user's cache, named by a hash of all these, stands for each pass, in whatever checkout. Exit
@@ -20,9 +20,10 @@ import sys
 
 TIDY = "clang-tidy-22"
 PASSED = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache", "midge/tidy")
-# Nearly all the time goes into the analyzer's paths. Its own bound is 225,000 nodes for each function.
 SHALLOW = sys.argv[1:2] == ["--shallow"]
-ANALYZER = ["-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={5000 if SHALLOW else 50000}"]
+# With this bound instead of its 225,000, the analyzer takes a third of its time. A far lower one gives false findings.
+BOUND = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=50000")]
+ANALYZER = ["--checks=-clang-analyzer-*"] if SHALLOW else BOUND
 
 
 def flags_by_file(folder: str) -> dict[str, list[str]]:
@@ -66,9 +67,8 @@ def check(folder: str | None, file: str, flags: list[str]) -> str:
     if mark.exists():
         mark.touch()
         return ""
-    extra = [f"--extra-arg={a}" for a in ANALYZER]
     command = ["-p", folder] if folder else ["--", *flags]
-    run = subprocess.run([TIDY, "--quiet", *extra, file, *command], text=True, capture_output=True)
+    run = subprocess.run([TIDY, "--quiet", *ANALYZER, file, *command], text=True, capture_output=True)
     if run.returncode == 0:
         mark.touch()
         return ""

@@ -22,7 +22,7 @@ static void copy_text(char *to, size_t size, slice text)
 static bool has_white_space(slice name)
 {
     for (size_t i = 0; i < name.len; i++) {
-        if (memchr(" \t\r\n", name.ptr[i], 4) != NULL)
+        if (name.ptr[i] == ' ' || name.ptr[i] == '\t' || name.ptr[i] == '\r' || name.ptr[i] == '\n')
             return true;
     }
     return false;
