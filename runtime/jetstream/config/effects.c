@@ -223,7 +223,7 @@ static bool put_effect(void *out, const struct effect *e)
 {
     static const struct stream_source none;
     const struct stream_source *o = e->origin != NULL ? e->origin : &none;
-    const uint8_t flags[] = {e->kind, e->is_renamed, e->is_mirror, o->has_external, o->has_consumer};
+    const uint8_t flags[] = {(uint8_t)e->kind, e->is_renamed, e->is_mirror, o->has_external, o->has_consumer};
     const slice parts[] = {slice_make(flags, sizeof flags),
                            e->subject,
                            e->from,
