@@ -69,10 +69,10 @@ function refuse(request, err_code, description) {
     request.respond(JSON.stringify({ type: 'io.nats.jetstream.api.v1.consumer_create_response', error }));
 }
 
-function control(nc, subject, description, fields = {}, reply) {
+function control(nc, subject, description, fields) {
     const h = headers(100, description);
     Object.entries(fields).forEach(([name, value]) => h.set(name, `${value}`));
-    nc.publish(subject, '', { headers: h, reply });
+    nc.publish(subject, '', { headers: h });
 }
 
 const heartbeat = (nc, subject, last, more = {}) =>
@@ -124,16 +124,12 @@ const tests = {
         return peer;
     },
 
-    async 'flow control is answered, and a gap is noticed'() {
+    // No client may name a flow control request's reply subject, so test_source_engine has the answer to one.
+    async 'a gap is noticed'() {
         const { peer, nc, jsm, requests } = await start();
         await jsm.streams.add({ name: 'M', mirror: { name: 'O', external } });
         const to = grant(await next(requests), 'one', 6);
         await until(async () => (await jsm.streams.info('M')).state.first_seq === 7, 'the mirror begins where it may');
-        const flow = nc.subscribe(FLOW);
-        control(nc, to, 'FlowControl Request', {}, FLOW);
-        const answer = await next(flow);
-        const last = ['Nats-Last-Consumer', 'Nats-Last-Stream'].map((name) => answer.headers.get(name));
-        assert.deepEqual(last, ['0', '6']);
         heartbeat(nc, to, 4); // four messages were lost
         assert.equal((await next(requests)).json().config.opt_start_seq, 7);
         await nc.close();

@@ -118,8 +118,9 @@ await runAll({
     },
 
     async 'an object keeps its record if its chunks cannot be purged'() {
-        const written = [], js = { call: () => Promise.reject(new Error('denied')), request: (subject) => written.push(subject) };
-        const record = { subject: '$O.B.M.bw==', seq: 2n, data: new TextEncoder().encode('{"name":"o","nuid":"n"}') };
+        const written = [], js = { call: () => Promise.reject(new Error('denied')), store: (subject) => written.push(subject),
+            streamInfo: async () => ({}), message: async () => undefined };
+        const record = { subject: '$O.B.M.bw==', name: 'o', seq: 2n, data: new TextEncoder().encode('{"name":"o","nuid":"n"}') };
         await assert.rejects(new ObjectStore({ js }, 'B').delete(record), /denied/);
         assert.deepEqual(written, []);
     },

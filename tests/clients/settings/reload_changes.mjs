@@ -76,12 +76,11 @@ export function changesOf(site) {
         nkey: keyPair('A').getPublicKey(), default_permissions: { publish: { deny: 'probe' } }, rate_limit: RATE, mappings: { mapped: 'probe' },
     });
     add('accounts.NAME.limits', LEAF, 'accounts.A.limits', { max_connections: 400, max_subscriptions: 400, max_payload: 30000, max_leafnodes: 3 });
-    add('accounts.NAME.exports', ALL, exported, {
-        accounts: ['A'], response_type: 'stream', response_threshold: '1h', allow_trace: true,
-    });
+    add('accounts.NAME.exports', ALL, exported, { accounts: ['A'], response_threshold: '1h', allow_trace: true });
+    add('accounts.NAME.exports', ALL, exported, { response_type: 'stream' }, 'latency'); // Only a singleton has a latency.
     for (const [key, more] of Object.entries({ service: { service: 'more' }, stream: { stream: 'more' }, account_token_position: { stream: 'own.*', account_token_position: 2 } }))
         add('accounts.NAME.exports', ALL, 'accounts.B.exports', { [key]: (list) => list.push(more) });
-    add('accounts.NAME.exports.latency', ALL, `${exported}.latency`, { subject: 'latency', sampling: (block) => Object.assign(block, { subject: 'latency', sampling: 50 }) });
+    add('accounts.NAME.exports.latency', ALL, `${exported}.latency`, { subject: 'latency', sampling: (block) => Object.assign(block, { subject: 'latency', sampling: 50 }) }, 'latency');
     add('accounts.NAME.imports', ALL, 'accounts.A.imports.0', { service: { account: 'B', subject: 'other' }, to: 'ask', share: true });
     add('accounts.NAME.imports', ALL, 'accounts.A.imports.1', { stream: { account: 'B', subject: 'gossip' }, prefix: 'b', allow_trace: true });
     add('Import sources', ALL, 'accounts.A.imports.0.service', { subject: 'other' });
