@@ -547,7 +547,7 @@ def test_an_export_applies_to_the_same(p):
         del expected["$MQTT_msgs"]
         assert not re.search("fleeting|MQTT|_nats|JS_SRC|JS_MIRROR|\x1b", exported), exported
         target, port = p.serve(f"jetstream {{ store_dir: to{seed} }}", name="t")
-        apply(p, exported.encode("latin-1"))
+        apply(p, exported.encode("latin-1"), "--force")  # Some sources have an origin that cannot be seen.
         assert p.run("export", *options) == exported, seed
         assert apply(p, exported.encode("latin-1")).startswith("0 created, 0 updated"), seed
         assert "keeps what" not in dry_run_notes(p), seed
@@ -576,7 +576,7 @@ def test_an_export_applies_after_updates(p):
         exported = p.run("export")
         assert apply(p, exported.encode("latin-1")).startswith("0 created, 0 updated"), seed
         target, port = p.serve(f"jetstream {{ store_dir: to{seed} }}", name="t")
-        apply(p, exported.encode("latin-1"))
+        apply(p, exported.encode("latin-1"), "--force")
         assert not (diff := "\n".join(difflib.unified_diff(exported.split("\n"), p.run("export").split("\n")))), diff
         source.kill()
         target.kill()
