@@ -16,14 +16,14 @@ Without apt-get or root, it names what is missing, and goes on if that is option
   check [TYPE]            run the quick unit tests and a few scenarios; needs no network
   test                    run the short tests: conversations with real servers, real NATS and MQTT clients, simulated
                           clusters and the manual
-  test long               run the gate's other tests without a sanitizer: simulations, growth, the commands, more
+  test long               run the gate's other tests without a sanitizer: simulations, the commands, more
                           clients and midge beside the Go server
   test asan, test tsan    run the gate's tests under that sanitizer: every module, scripted faults, the fuzzers' seeds
   test [TYPE] all         run all tests of the gate and of the full run that suit one build
   test [TYPE] PATTERN     build and run the tests whose name matches
   full [AREA...]          run what the gate leaves out: its tests in the other builds, the searches for planted bugs,
                           clang-tidy's analyzer, and without an area the build of the benchmarks. The areas are
-                          store, raft, jetstream, mqtt, fabric, guards, http, tier, codec and server.
+                          store, raft, jetstream, mqtt, fabric, guards, http, tier, codec, console and server.
   soak [MINUTES]          run the full run, all other tests and the long campaigns: fresh seeds, the topology matrix,
                           real faults, fuzzers (60)
   lint                    check layout, layering, types and suspicious code of C, shell, Python and JavaScript

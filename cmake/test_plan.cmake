@@ -29,12 +29,15 @@ set(MIDGE_NOT_ASAN_TESTS "test_growth" "fuzz_targets")
 set(MIDGE_ALSO_ASAN_TESTS "test_.*" "scenarios_.*_tsan")
 set(MIDGE_ALSO_TSAN_TESTS "client_libnats" "scenarios_.*_asan")
 
-# Tests that check a simulation with planted bugs or known defects. Only the full run plays them, without a sanitizer.
-set(MIDGE_FULL_TESTS "test_.*_bugs" "long_test_(.*_sim|history_programs)")
+# Only the full run plays these, without a sanitizer: the tests that check a simulation with planted bugs or known
+# defects, and those that take minutes for one area.
+set(MIDGE_FULL_TESTS
+    "test_.*_bugs" "long_test_(.*_sim|history_programs)"
+    "test_growth" "long_test_store_upgrade" "client_js_console_(faults|mending)")
 
 # The areas of `./build.sh full AREA`. A test is in each area whose expression occurs in "DIRECTORY/NAME", and otherwise
 # in the area "server".
-set(MIDGE_AREAS store raft jetstream mqtt fabric guards http tier codec)
+set(MIDGE_AREAS store raft jetstream mqtt fabric guards http tier codec console)
 set(MIDGE_AREA_store "store|journal|disk|simulations/(copy|frozen|repair|snapshot|written)/")
 set(MIDGE_AREA_raft "raft|cluster|group|simulations/(apply|liveness|operator|outage|planned|resize|written)/")
 set(MIDGE_AREA_jetstream "jetstream|js_|growth|simulations/(allocation|history|jobs|keys|pipeline)/")
@@ -43,6 +46,7 @@ set(MIDGE_AREA_fabric "fabric|leaf|gateway|route")
 set(MIDGE_AREA_guards "account|guard|identity|simulations/share/")
 set(MIDGE_AREA_http "http|websocket|_post$|_ws$")
 set(MIDGE_AREA_tier "tier")
+set(MIDGE_AREA_console "console")
 set(MIDGE_AREA_codec "codec|fuzz_")
 
 # Tests that only the soak run plays: repetitions of the scenarios, real faults, packages, and the Go server's timing.
@@ -86,7 +90,7 @@ set(MIDGE_EARLY_TESTS "commands" "test_(growth|history_program.*|mqtt_sim.*|raft
 
 # Tests that mostly wait for up to three servers, and their share of the budget.
 set(MIDGE_WAITING_TESTS
-    "(with_go_)?client_.*" "differential_.*" "(with_go_)?capture" "start" "identity" "manual_guides"
+    "(with_go_)?client_.*" "differential_.*" "(with_go_)?capture" "start" "identity" "manual_guides" "commands(_.*)?"
     "(with_go_|long_)?test_(consumer_go|raft_interop|raft_process|store_interop.*|store_upgrade|stalled_disk|embed)")
 set(MIDGE_WAITING_SHARE 6)
 
