@@ -256,7 +256,8 @@ static size_t on_bytes(struct client *c, slice all)
             read_head(c, &in);
         if (h->phase == HTTP_BODY)
             read_body(c, &in);
-        if (h->phase == HTTP_HEAD || h->phase == HTTP_BODY)
+        /* A close has freed the input. */
+        if (h->phase == HTTP_HEAD || h->phase == HTTP_BODY || c->conn.closing)
             break;
         in = skip_line_breaks(h, in);
     }
