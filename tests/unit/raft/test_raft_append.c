@@ -450,7 +450,8 @@ static void a_transfer_to_us_makes_us_campaign_at_once(void)
     p = probe_follower(log_112, 2); /* to somebody else */
     raft_id b = probe_id('C');
     probe_append_one(p, 'B', 2, 2, 3, (struct raft_entry){RAFT_LEADER_TRANSFER, slice_make(&b, 8)});
-    CU_ASSERT(p->deadline >= p->now + 4 * RAFT_S);
+    /* The others give the successor a second, and campaign before the usual timeout if it hangs. */
+    CU_ASSERT(p->deadline > p->now + RAFT_S && p->deadline < p->now + 2 * RAFT_S);
     probe_free(p);
 }
 

@@ -143,6 +143,7 @@ static void open_sourcing(struct world *w)
 {
     const struct sourcing_options o = {.stream = w->rig.stream,
                                        .account = SLICE_LIT("A"),
+                                       .cluster = SLICE_LIT("far"), /* The origin is at another site. */
                                        .sink = {.ctx = w,
                                                 .send = take_sent,
                                                 .subscribe = hear,
