@@ -131,7 +131,7 @@ static void test_texts(void)
     static struct outcome o;
     run(midge, "-h", &o);
     CU_ASSERT_PTR_EQUAL(strstr(o.out, "Commands (midge COMMAND"),
-                        o.out + 3845); /* after the Go server's text */
+                        o.out + 3944); /* after the Go server's text */
 }
 
 static void test_bad_flags_fail(void)
