@@ -62,9 +62,9 @@ static void rewrite(slice block, slice name)
     codec_headers_set_unchecked(&size, block, name, want);
     fuzz_check(codec_out_ok(&out) && size.len == out.len);
     bool ended = block.len >= 4 && memcmp(block.ptr + block.len - 4, "\r\n\r\n", 4) == 0;
-    if (ended && !codec_headers_get(block, name, &value))
-        fuzz_check(codec_headers_get(codec_out_slice(&out), name, &value) && slice_eq(value, want));
-    for (size_t left = block.len; codec_headers_get(block, name, &value) && left > 0;) {
+    if (ended && !codec_headers_get_unchecked(block, name, &value))
+        fuzz_check(codec_headers_get_unchecked(codec_out_slice(&out), name, &value) && slice_eq(value, want));
+    for (size_t left = block.len; codec_headers_get_unchecked(block, name, &value) && left > 0;) {
         struct codec_out less = codec_out_on(two, room);
         codec_headers_remove(&less, block, name);
         fuzz_check(less.len < block.len);
@@ -103,7 +103,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         memchr(name.ptr, ':', name.len) == NULL)
         rewrite(all, name);
     rewrite(all, SLICE_LIT("Nats-Msg-Id"));
+    slice unchecked;
     if (codec_headers_get(all, SLICE_LIT("A"), &value))
-        fuzz_check(value.ptr >= all.ptr && value.ptr + value.len <= all.ptr + all.len);
+        fuzz_check(value.ptr >= all.ptr && value.ptr + value.len <= all.ptr + all.len &&
+                   codec_headers_get_unchecked(all, SLICE_LIT("A"), &unchecked) &&
+                   unchecked.ptr == value.ptr);
     return 0;
 }

@@ -59,6 +59,7 @@
     <elf-symbol name='codec_headers_field' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_headers_field_unchecked' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_headers_get' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_headers_get_unchecked' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_headers_name_is_valid' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_headers_next' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_headers_remove' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
@@ -2729,6 +2730,12 @@
       <return type-id='eca08624'/>
     </function-decl>
     <function-decl name='codec_headers_get' mangled-name='codec_headers_get' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_headers_get'>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='78c0d1a1'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_headers_get_unchecked' mangled-name='codec_headers_get_unchecked' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_headers_get_unchecked'>
       <parameter type-id='1cac9236'/>
       <parameter type-id='1cac9236'/>
       <parameter type-id='78c0d1a1'/>

@@ -81,26 +81,38 @@ static size_t line_end(slice block, size_t at)
 
 /* Offset of the first header of that name; SIZE_MAX when there is none. Line by line, so a byte is looked at
  * a constant number of times whatever stands in the values. */
-static size_t find(slice block, slice name)
+static size_t find(slice block, slice name, bool past_empty_line)
 {
     for (size_t at = line_end(block, 0); at + 2 < block.len; at = line_end(block, at)) {
         at += 2;
         slice line = slice_from(block, at);
+        if (!past_empty_line && slice_starts(line, SLICE_LIT("\r\n")))
+            break;
         if (line.len > name.len && line.ptr[name.len] == ':' && slice_starts(line, name))
             return at;
     }
     return SIZE_MAX;
 }
 
-bool codec_headers_get(slice block, slice name, slice *value)
+/* Reads the value of the header that `find` has returned. */
+static bool read_value(slice block, size_t at, slice name, slice *value)
 {
-    size_t at = find(block, name);
     if (at == SIZE_MAX)
         return false;
     for (at += name.len + 1; at < block.len && block.ptr[at] == ' ';)
         at++;
     *value = slice_make(block.ptr + at, line_end(block, at) - at);
     return true;
+}
+
+bool codec_headers_get(slice block, slice name, slice *value)
+{
+    return read_value(block, find(block, name, false), name, value);
+}
+
+bool codec_headers_get_unchecked(slice block, slice name, slice *value)
+{
+    return read_value(block, find(block, name, true), name, value);
 }
 
 /* --------------------------------------------------------------------------------------- writers */
@@ -199,7 +211,7 @@ struct pieces {
 
 static struct pieces without(slice block, slice name)
 {
-    size_t at = find(block, name);
+    size_t at = find(block, name, true);
     if (at == SIZE_MAX)
         return (struct pieces){block, SLICE_EMPTY};
     size_t end = line_end(block, at);

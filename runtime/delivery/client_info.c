@@ -76,6 +76,6 @@ bool client_info_read(slice hdr, struct client_info *info, uint8_t room[CLIENT_I
 {
     slice value;
     *info = (struct client_info){.rtt = 0};
-    return codec_headers_get(hdr, SLICE_LIT(CLIENT_INFO_HEADER), &value) &&
+    return codec_headers_get_unchecked(hdr, SLICE_LIT(CLIENT_INFO_HEADER), &value) &&
            client_info_parse(value, info, room);
 }

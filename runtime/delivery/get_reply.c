@@ -34,7 +34,7 @@ static bool is_denied_json(const struct permissions *p, slice text, slice queue,
 static bool has_header(slice hdr, const char *name)
 {
     slice value;
-    return codec_headers_get(hdr, slice_str(name), &value);
+    return codec_headers_get_unchecked(hdr, slice_str(name), &value);
 }
 
 /* The server's headers follow the stored ones, which may have the same names. Returns the block from the
@@ -60,7 +60,8 @@ enum get_reply get_reply_judge(const struct permissions *p, const struct message
         is_denied_json(p, slice_from(m->data, sizeof STORED - 1), queue, subject))
         return GET_REPLY_DENIED_API;
     const slice hdr = servers_headers(m->hdr);
-    if (!codec_headers_get(hdr, SLICE_LIT("Nats-Subject"), &stored) || !has_header(hdr, "Nats-Sequence"))
+    if (!codec_headers_get_unchecked(hdr, SLICE_LIT("Nats-Subject"), &stored) ||
+        !has_header(hdr, "Nats-Sequence"))
         return GET_REPLY_ALLOWED;
     /* A republished message has the last sequence too. Whoever configured that has chosen its audience. */
     const bool is_in_batch = has_header(hdr, "Nats-Num-Pending");

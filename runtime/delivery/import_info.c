@@ -31,7 +31,9 @@ slice import_checked(const struct origin *from, const struct message *m)
 {
     slice value;
     bool direct = !from->imported && (from->from == FROM_CLIENT || is_leaf(from));
-    return direct && codec_headers_get(m->hdr, SLICE_LIT(CLIENT_INFO_CHECKED), &value) ? value : SLICE_EMPTY;
+    return direct && codec_headers_get_unchecked(m->hdr, SLICE_LIT(CLIENT_INFO_CHECKED), &value)
+               ? value
+               : SLICE_EMPTY;
 }
 
 /* Describes the publisher. A message that the server publishes for a user (a republished copy, a consumer's

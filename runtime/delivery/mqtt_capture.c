@@ -27,7 +27,8 @@ void mqtt_capture_receive(struct origin *from, struct message *m, struct mqtt_ca
     *room = (struct mqtt_capture){.reply = m->reply, .is_repeat = attempt == MQTT_ATTEMPT_REPEAT};
     from->capture = room;
     m->reply = m->mapped_reply = SLICE_EMPTY;
-    if (attempt == MQTT_ATTEMPT_REQUEST && codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-Reply"), &topic) &&
+    if (attempt == MQTT_ATTEMPT_REQUEST &&
+        codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nmqtt-Reply"), &topic) &&
         codec_subject_is_literal(topic))
         m->reply = topic;
 }

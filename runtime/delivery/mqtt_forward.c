@@ -88,8 +88,8 @@ static bool is_kept(slice name, unsigned keeps)
 void mqtt_put_copy_lines(slice hdr, unsigned keeps, struct byte_buf *out)
 {
     slice value;
-    const bool is_qos2 =
-        codec_headers_get(hdr, SLICE_LIT("Nmqtt-Pub"), &value) && slice_starts(value, SLICE_LIT("2"));
+    const bool is_qos2 = codec_headers_get_unchecked(hdr, SLICE_LIT("Nmqtt-Pub"), &value) &&
+                         slice_starts(value, SLICE_LIT("2"));
     buf_slice(out, MQTT_COPY_HEAD);
     buf_slice(out, is_qos2 ? SLICE_LIT("2\r\n") : SLICE_LIT("1\r\n"));
     for (const uint8_t *end; hdr.len > 0 && (end = memchr(hdr.ptr, '\n', hdr.len)) != NULL;) {

@@ -106,7 +106,7 @@ struct message *stamp_from_leaf(const struct share *s, struct message *m, const 
 {
     slice stream;
     const bool is_stored = slice_starts(reply_prefix_strip(m->reply), SLICE_LIT("$JS.ACK.")) ||
-                           codec_headers_get(m->hdr, SLICE_LIT("Nats-Stream"), &stream);
+                           codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nats-Stream"), &stream);
     if (is_inbox(m->subject) && !is_stored)
         return stamp_removed(m, room);
     return is_inbox(m->subject) ? unchanged(m, room) : stamp_published(s, m, value, room);
@@ -123,7 +123,7 @@ struct message *stamp_imported(const struct share *s, struct message *m, const s
         return stamp_removed(m, room);
     struct codec_out value = {.grow = delivery_text_grow};
     if ((stamp_is_chosen(from, before) || (m->shown.len > 0 && stamp_is_chosen(from, m->shown))) &&
-        codec_headers_get(m->hdr, SLICE_LIT(STAMP_HEADER), &earlier) && earlier.len > 0 &&
+        codec_headers_get_unchecked(m->hdr, SLICE_LIT(STAMP_HEADER), &earlier) && earlier.len > 0 &&
         codec_headers_value_is_valid(earlier)) {
         codec_out_put(&value, earlier);
         codec_out_byte(&value, ' ');

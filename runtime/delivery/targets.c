@@ -19,7 +19,7 @@ enum { SUBJECT_MAX = 1024 };
 static slice header_of(slice hdr, const char *name)
 {
     slice value;
-    return codec_headers_get(hdr, slice_str(name), &value) ? value : SLICE_EMPTY;
+    return codec_headers_get_unchecked(hdr, slice_str(name), &value) ? value : SLICE_EMPTY;
 }
 
 bool targets_are_in_headers(slice hdr)

@@ -20,7 +20,7 @@ bool placeholder_read(const struct message *m, uint32_t *size)
 {
     slice digits;
     /* A stored message may have the header too, but its delivery shows a subject. */
-    if (m->shown.len > 0 || !codec_headers_get(m->hdr, SLICE_LIT(SIZE_HEADER), &digits))
+    if (m->shown.len > 0 || !codec_headers_get_unchecked(m->hdr, SLICE_LIT(SIZE_HEADER), &digits))
         return false;
     *size = 0;
     for (size_t i = 0; i < digits.len; i++)

@@ -191,17 +191,18 @@ static void on_service_reply(struct client *c, const struct internal_msg *m)
     struct http_response r = {.status = 200, .body = m->data};
     char cause[HTTP_CAUSE_MAX];
     slice code, description;
-    if (!codec_headers_get(m->hdr, SLICE_LIT("Content-Type"), &r.type) || r.type.len == 0 ||
+    if (!codec_headers_get_unchecked(m->hdr, SLICE_LIT("Content-Type"), &r.type) || r.type.len == 0 ||
         !http_is_plain_text(r.type))
         r.type = SLICE_LIT("application/octet-stream");
-    if (!codec_headers_get(m->hdr, SLICE_LIT("Nats-Service-Error-Code"), &code)) {
+    if (!codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nats-Service-Error-Code"), &code)) {
         http_answer(c, r);
         return;
     }
     snprintf(cause, sizeof cause, "%.*s", LOG_SLICE(code));
     const long number = strtol(cause, NULL, 10);
     r.status = number >= 400 && number <= 599 ? (int)number : 502;
-    if (m->data.len > 0 || !codec_headers_get(m->hdr, SLICE_LIT("Nats-Service-Error"), &description))
+    if (m->data.len > 0 ||
+        !codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nats-Service-Error"), &description))
         http_answer(c, r);
     else
         http_refuse(c, (struct http_response){.status = r.status}, "%.*s", LOG_SLICE(description));

@@ -209,7 +209,8 @@ static struct account *requester_account(struct system *s, const struct internal
     struct client_info info;
     slice header;
     if (!client_info_read(l->hdr, &info, room)) /* An unreadable header selects no account. */
-        return codec_headers_get(l->hdr, SLICE_LIT(CLIENT_INFO_HEADER), &header) ? NULL : s->account;
+        return codec_headers_get_unchecked(l->hdr, SLICE_LIT(CLIENT_INFO_HEADER), &header) ? NULL
+                                                                                           : s->account;
     slice name = info.service.len > 0 ? info.service : info.account;
     return accounts_find(accounts_now(&s->config.host->accounts), name);
 }

@@ -135,7 +135,7 @@ struct pending_response *pending_new(struct system *s, const struct internal_msg
     *p = (struct pending_response){
         .system = s, .text = {.grow = delivery_text_grow}, .reply = slice_make(p->bytes, l->reply.len)};
     memcpy(p->bytes, l->reply.ptr, l->reply.len);
-    if (codec_headers_get(l->hdr, SLICE_LIT("Accept-Encoding"), &accepted))
+    if (codec_headers_get_unchecked(l->hdr, SLICE_LIT("Accept-Encoding"), &accepted))
         p->encoding = encoding_accepted(accepted);
     return p;
 }

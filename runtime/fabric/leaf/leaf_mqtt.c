@@ -198,7 +198,7 @@ static bool is_state_without_domain(const struct message *m)
         return slice_starts(slice_from(m->subject, sizeof "$MQTT.queues." - 1),
                             slice_make(none, sizeof none));
     if (slice_starts(m->subject, SLICE_LIT("$MQTT.qos2.in.")))
-        return !codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-Domain"), &domain) ||
+        return !codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nmqtt-Domain"), &domain) ||
                slice_eq(domain, slice_make(none, sizeof none));
     if (codec_subject_matches(SLICE_LIT("$MQTT.JSA.*.SP.>"), m->subject) ||
         codec_subject_matches(SLICE_LIT("$MQTT.JSA.*.MS.>"), m->subject) ||
@@ -249,7 +249,7 @@ static void put_mapped_lines(const struct leaf *f, const struct message *m, stru
     slice id;
     buf_slice(out, SLICE_LIT(MAPPED_FROM ":"));
     buf_slice(out, hash_of_side(f, hash));
-    if (!codec_headers_get(m->hdr, SLICE_LIT("Nats-Msg-Id"), &id))
+    if (!codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nats-Msg-Id"), &id))
         id = mqtt_write_id(m->reply);
     if (id.len > 0) {
         buf_slice(out, SLICE_LIT("\r\nNats-Msg-Id:mapped-"));
@@ -270,7 +270,7 @@ bool leaf_mqtt_copy_stored(const struct leaf *f, struct delivery *d, slice sent,
         return true;
     const slice mapped = delivery_mapped(d, m->share, topic, d->depth + 1);
     if (mapped.len == 0 || mqtt_copy_follows_mapping(m->share, topic, mapped) || !writes_here(f, d) ||
-        codec_headers_get(m->hdr, SLICE_LIT(MAPPED_FROM), &unused) || leaf_mqtt_is_followed(f, d))
+        codec_headers_get_unchecked(m->hdr, SLICE_LIT(MAPPED_FROM), &unused) || leaf_mqtt_is_followed(f, d))
         return true;
     /* Each server of a leaf cluster gets the write, and only the leader's stores it. */
     if (f->choice_group[0] != '\0' && !mqtt_store_leads_here(d, f->principal.account))
@@ -280,7 +280,7 @@ bool leaf_mqtt_copy_stored(const struct leaf *f, struct delivery *d, slice sent,
     struct message copy = {.subject = mapped, .hdr = m->hdr, .data = m->data};
     *held = (struct mqtt_held_ack){.publisher = m->mapped_reply.len > 0 ? m->mapped_reply : m->reply};
     if (is_awaited)
-        codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-Reply"), &copy.reply);
+        codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nmqtt-Reply"), &copy.reply);
     put_mapped_lines(f, m, &lines);
     held->is_refused = lines.failed && is_awaited;
     if (lines.failed)
@@ -300,7 +300,8 @@ static bool was_mapped_from_peer(const struct leaf *f, slice hdr)
 {
     char hash[MQTT_NAME_HASH];
     slice side;
-    return codec_headers_get(hdr, SLICE_LIT(MAPPED_FROM), &side) && slice_eq(side, hash_of_side(f, hash));
+    return codec_headers_get_unchecked(hdr, SLICE_LIT(MAPPED_FROM), &side) &&
+           slice_eq(side, hash_of_side(f, hash));
 }
 
 /* ---- forwarding queues ---- */

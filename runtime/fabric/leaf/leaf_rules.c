@@ -230,7 +230,7 @@ slice leaf_rules_topic(const struct message *m)
     if (slice_starts(subject, retained))
         return slice_from(subject, retained.len);
     if (slice_starts(subject, SLICE_LIT("$MQTT.qos2.in.")) &&
-        codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-Subject"), &topic))
+        codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nmqtt-Subject"), &topic))
         return topic;
     return SLICE_EMPTY;
 }

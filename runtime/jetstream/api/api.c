@@ -262,7 +262,7 @@ bool js_api_level_too_high(slice hdr)
 {
     slice value;
     int64_t level = 0;
-    if (hdr.len == 0 || !codec_headers_get(hdr, SLICE_LIT("Nats-Required-Api-Level"), &value) ||
+    if (hdr.len == 0 || !codec_headers_get_unchecked(hdr, SLICE_LIT("Nats-Required-Api-Level"), &value) ||
         value.len == 0 || slice_eq_str(value, JS_API_LEVEL_MIDGE))
         return false;
     bool minus = value.ptr[0] == '-', sign = minus || value.ptr[0] == '+';

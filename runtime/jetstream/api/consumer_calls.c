@@ -118,8 +118,8 @@ static bool check_identity(struct js_call *call, const struct catalog_stream *s,
     if (!c->direct && !c->sourcing)
         return true;
     slice identity = identify(call, s);
-    if (!codec_headers_get(call->r.hdr, SLICE_LIT("Nats-Stream-Identity"), &wanted) || wanted.len == 0 ||
-        slice_eq(wanted, identity))
+    if (!codec_headers_get_unchecked(call->r.hdr, SLICE_LIT("Nats-Stream-Identity"), &wanted) ||
+        wanted.len == 0 || slice_eq(wanted, identity))
         return true;
     call->identified = false;
     return js_fail_two(&call->failure, JS_ERR_CONSUMER_STREAM_IDENTITY_MISMATCH, identity, SLICE_EMPTY);
@@ -214,7 +214,7 @@ static bool is_granted(const struct js_call *call, const struct create_body *b,
     slice value;
     return existing != NULL && b->action == ACTION_CREATE
                ? js_metadata_get(&existing->config.metadata, JS_GRANTED_KEY).len > 0
-               : codec_headers_get(call->r.hdr, SLICE_LIT(GRANTS_HEADER), &value);
+               : codec_headers_get_unchecked(call->r.hdr, SLICE_LIT(GRANTS_HEADER), &value);
 }
 
 static enum catalog_verdict put_consumer_in_catalog(struct js_call *call, struct catalog_stream *s,

@@ -138,9 +138,10 @@ static bool contains(slice text, const char *part)
 static slice checked_before(const struct origin *from, const struct message *m)
 {
     slice value;
-    if (codec_headers_get(m->hdr, SLICE_LIT(CLIENT_INFO_HEADER), &value))
+    if (codec_headers_get_unchecked(m->hdr, SLICE_LIT(CLIENT_INFO_HEADER), &value))
         return REFUSED; /* it has crossed an import */
-    return from->from != FROM_CLIENT && codec_headers_get(m->hdr, SLICE_LIT(CLIENT_INFO_CHECKED), &value)
+    return from->from != FROM_CLIENT &&
+                   codec_headers_get_unchecked(m->hdr, SLICE_LIT(CLIENT_INFO_CHECKED), &value)
                ? value
                : SLICE_EMPTY;
 }
@@ -485,7 +486,8 @@ static bool tells_denials(const struct message *m, const struct delivery_publish
     slice level;
     if (!permissions_deny_reading(p->permissions))
         return false;
-    return (m->hdr.len > 0 && codec_headers_get(m->hdr, SLICE_LIT(UNFINISHED_LEVEL_HEADER), &level) &&
+    return (m->hdr.len > 0 &&
+            codec_headers_get_unchecked(m->hdr, SLICE_LIT(UNFINISHED_LEVEL_HEADER), &level) &&
             slice_eq_str(level, UNFINISHED_LEVEL)) ||
            (p->hides_stored && m->reply.len > 0 &&
             (permissions_deny_data(p->permissions) || !slice_starts(m->reply, SLICE_LIT("_INBOX"))) &&

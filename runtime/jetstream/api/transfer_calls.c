@@ -214,7 +214,7 @@ void start_stream_restore(struct js_call *call)
     }
     task->stream_config = copy;
     task->restore = (struct js_restore_request){.bytes = bytes};
-    (void)codec_headers_get(call->r.hdr, SLICE_LIT(JS_HOME_HEADER), &task->restore.cluster);
+    (void)codec_headers_get_unchecked(call->r.hdr, SLICE_LIT(JS_HOME_HEADER), &task->restore.cluster);
     call_run(call);
 }
 

@@ -23,7 +23,7 @@ unsigned dead_copy_hops(slice hdr)
 {
     slice text;
     unsigned hops = 0;
-    if (!codec_headers_get(hdr, SLICE_LIT(OURS "Hops"), &text) || text.len > 2)
+    if (!codec_headers_get_unchecked(hdr, SLICE_LIT(OURS "Hops"), &text) || text.len > 2)
         return 0;
     for (size_t i = 0; i < text.len; i++) {
         if (text.ptr[i] < '0' || text.ptr[i] > '9')
@@ -115,7 +115,7 @@ static void put_original(struct codec_out *out, slice block)
 static slice value_of(slice hdr, const char *name)
 {
     slice value;
-    return codec_headers_get(hdr, slice_str(name), &value) ? value : SLICE_EMPTY;
+    return codec_headers_get_unchecked(hdr, slice_str(name), &value) ? value : SLICE_EMPTY;
 }
 
 enum { SIGNATURE_BYTES = 16, SIGNATURE_TEXT = 2 * SIGNATURE_BYTES };
@@ -178,8 +178,8 @@ bool dead_copy_is_signed(slice hdr, slice data, const struct dead_origin *o)
 bool dead_copy_is_unchecked(slice hdr)
 {
     slice value;
-    return codec_headers_get(hdr, SLICE_LIT(OURS "Unchecked"), &value) ||
-           codec_headers_get(hdr, SLICE_LIT("Nats-Stream-Source"), &value);
+    return codec_headers_get_unchecked(hdr, SLICE_LIT(OURS "Unchecked"), &value) ||
+           codec_headers_get_unchecked(hdr, SLICE_LIT("Nats-Stream-Source"), &value);
 }
 
 void dead_copy_headers(struct codec_out *out, const struct dead_origin *o, const struct store_msg *m)

@@ -63,7 +63,7 @@ static uint64_t key_of(struct consumer *c, const struct store_msg *stored)
         break;
     case ORDER_BY_HEADER:
         (void)restore_headers(c, &m); /* An allocation failure affects only the server's own headers. */
-        if (!codec_headers_get(m.hdr, c->settings.header, &value))
+        if (!codec_headers_get_unchecked(m.hdr, c->settings.header, &value))
             value = SLICE_EMPTY;
         break;
     case ORDER_BY_NOTHING:
@@ -89,7 +89,8 @@ slice key_text(const struct consumer *c, slice subject, slice hdr, uint8_t *text
     slice value = subject;
     if (c->settings.order_by == ORDER_BY_TOKENS)
         return slice_make(text, put_tokens(subject, c->settings.tokens, text, cap));
-    if (c->settings.order_by == ORDER_BY_HEADER && !codec_headers_get(hdr, c->settings.header, &value))
+    if (c->settings.order_by == ORDER_BY_HEADER &&
+        !codec_headers_get_unchecked(hdr, c->settings.header, &value))
         value = SLICE_EMPTY;
     value = slice_first(value, cap);
     return slice_make(memcpy(text, slice_ptr(value), value.len), value.len);

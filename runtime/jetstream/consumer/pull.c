@@ -17,7 +17,7 @@ static bool level_is_too_high(slice hdr)
 {
     slice v;
     int level = 0;
-    if (!codec_headers_get(hdr, SLICE_LIT("Nats-Required-Api-Level"), &v) || v.len == 0)
+    if (!codec_headers_get_unchecked(hdr, SLICE_LIT("Nats-Required-Api-Level"), &v) || v.len == 0)
         return false;
     bool negative = v.ptr[0] == '-';
     if (negative || v.ptr[0] == '+')
@@ -139,7 +139,8 @@ static bool admit_no_wait(struct consumer *c, const struct consumer_request *r, 
 /* Appends the deny entries in a pull's headers, each with a space. */
 static void put_denied(slice hdr, struct codec_out *out)
 {
-    for (slice value; hdr.len > 0 && codec_headers_get(hdr, SLICE_LIT(UNFINISHED_DENIED_HEADER), &value);) {
+    for (slice value;
+         hdr.len > 0 && codec_headers_get_unchecked(hdr, SLICE_LIT(UNFINISHED_DENIED_HEADER), &value);) {
         codec_out_put(out, value);
         codec_out_byte(out, ' ');
         hdr = slice_from(hdr, (size_t)(value.ptr - hdr.ptr) + value.len);
@@ -249,7 +250,8 @@ void pull(struct consumer *c, const struct consumer_request *r, int64_t now)
         answer(c, reply, "NATS/1.0 400 Bad Request - %s\r\n\r\n", text);
     } else if (within_limits(c, reply, &p) && fits_priority(c, reply, &p, now)) {
         slice value;
-        c->has_granted_pulls |= r->hdr.len > 0 && codec_headers_get(r->hdr, SLICE_LIT(GRANTS_HEADER), &value);
+        c->has_granted_pulls |=
+            r->hdr.len > 0 && codec_headers_get_unchecked(r->hdr, SLICE_LIT(GRANTS_HEADER), &value);
         queue_request(c, r, &p, now);
     }
 }
@@ -269,7 +271,7 @@ static void cancel(struct consumer *c, slice target, int64_t now)
 static bool requests_list(slice hdr)
 {
     slice level;
-    return codec_headers_get(hdr, SLICE_LIT(UNFINISHED_LEVEL_HEADER), &level) &&
+    return codec_headers_get_unchecked(hdr, SLICE_LIT(UNFINISHED_LEVEL_HEADER), &level) &&
            slice_eq_str(level, UNFINISHED_LEVEL);
 }
 

@@ -332,7 +332,7 @@ static bool read_header_number(slice hdr, slice name, uint64_t *out)
 {
     slice v;
     *out = 0;
-    if (!codec_headers_get(hdr, name, &v) || v.len == 0 || v.len > 18)
+    if (!codec_headers_get_unchecked(hdr, name, &v) || v.len == 0 || v.len > 18)
         return false;
     for (size_t i = 0; i < v.len; i++) {
         if (v.ptr[i] < '0' || v.ptr[i] > '9')

@@ -99,7 +99,7 @@ struct page {
 static void read_denied(slice hdr, struct page *p)
 {
     const slice name = SLICE_LIT(UNFINISHED_DENIED_HEADER);
-    for (slice value; hdr.len > 0 && codec_headers_get(hdr, name, &value);) {
+    for (slice value; hdr.len > 0 && codec_headers_get_unchecked(hdr, name, &value);) {
         if (p->denied_count == DENIED_MAX) {
             p->denied[0] = SLICE_LIT(">");
             return;

@@ -41,7 +41,7 @@ uint64_t worker_of_request(struct consumer *c, const struct consumer_request *r)
         return 0;
     if (r->cid != 0)
         return worker_of(&c->workers, r->server, r->cid);
-    if (r->hdr.len == 0 || !codec_headers_get(r->hdr, SLICE_LIT(UNFINISHED_WORKER_HEADER), &value))
+    if (r->hdr.len == 0 || !codec_headers_get_unchecked(r->hdr, SLICE_LIT(UNFINISHED_WORKER_HEADER), &value))
         return 0;
     for (; at < value.len && value.ptr[at] >= '0' && value.ptr[at] <= '9' && cid <= CID_MASK; at++)
         cid = cid * 10 + (uint64_t)(value.ptr[at] - '0');

@@ -23,7 +23,7 @@ uint32_t queue_expiry_of(slice hdr)
 {
     slice text;
     uint64_t ms = 0;
-    if (!codec_headers_get(hdr, SLICE_LIT("Nmqtt-Expires"), &text) || text.len > 18)
+    if (!codec_headers_get_unchecked(hdr, SLICE_LIT("Nmqtt-Expires"), &text) || text.len > 18)
         return 0;
     for (size_t i = 0; i < text.len; i++) {
         if (text.ptr[i] < '0' || text.ptr[i] > '9')

@@ -27,7 +27,7 @@ bool queue_forwards_to_domain(const struct queue *q)
 static bool has_been_at(slice hdr, slice target)
 {
     slice via;
-    return codec_headers_get(hdr, SLICE_LIT(QUEUES_VIA), &via) && via.len > 0 &&
+    return codec_headers_get_unchecked(hdr, SLICE_LIT(QUEUES_VIA), &via) && via.len > 0 &&
            memmem(via.ptr, via.len, target.ptr, target.len) != NULL;
 }
 

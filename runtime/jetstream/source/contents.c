@@ -79,7 +79,8 @@ bool contents_on_heartbeat(struct upstream *in, slice hdr, int64_t now)
     const struct sourcing *s = in->all;
     slice text;
     if (!upstream_is_mirror(in) || !s->config->mirror_direct || in->check.step != CHECK_DONE ||
-        !source_mirrors_all(s->config) || !codec_headers_get(hdr, SLICE_LIT(CONTENTS_HEADER), &text))
+        !source_mirrors_all(s->config) ||
+        !codec_headers_get_unchecked(hdr, SLICE_LIT(CONTENTS_HEADER), &text))
         return true;
     if (!stream_has_committed(s->options.stream, stream_proposal_mark(s->options.stream)))
         return false;

@@ -401,12 +401,12 @@ static bool take_heartbeat(struct upstream *in, slice hdr, int64_t now)
     slice value;
     char last[24];
     int n = snprintf(last, sizeof last, "%" PRIu64, in->delivery);
-    if (codec_headers_get(hdr, SLICE_LIT("Nats-Last-Consumer"), &value) && value.len > 0 &&
+    if (codec_headers_get_unchecked(hdr, SLICE_LIT("Nats-Last-Consumer"), &value) && value.len > 0 &&
         !slice_eq(value, slice_make(last, (size_t)n)))
         upstream_renew(in, now); /* A delivery is missing, or the consumer has restarted. */
     else if (!contents_on_heartbeat(in, hdr, now))
         return false;
-    else if (codec_headers_get(hdr, SLICE_LIT("Nats-Consumer-Stalled"), &value) && value.len > 0)
+    else if (codec_headers_get_unchecked(hdr, SLICE_LIT("Nats-Consumer-Stalled"), &value) && value.len > 0)
         on_stalled_heartbeat(in, value);
     else if (in->check.step == CHECK_DONE || verify_idle(in, now)) { /* The origin has nothing to send. */
         clear_stall(in);

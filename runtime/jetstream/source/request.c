@@ -829,7 +829,7 @@ void upstream_on_reply(struct upstream *in, const struct sourcing_msg *l, int64_
                                                    : JS_ERR_SOURCE_CONSUMER_REQUIRES_ACK_FC);
         upstream_retry(in, true, now);
     } else {
-        codec_headers_get(l->hdr, SLICE_LIT("Nats-Stream-Identity"), &identity);
+        codec_headers_get_unchecked(l->hdr, SLICE_LIT("Nats-Stream-Identity"), &identity);
         in->is_beside_origin =
             !in->config->has_external && slice_eq(a.midge_cluster, in->all->options.cluster);
         clear(&in->offered);

@@ -299,7 +299,7 @@ static bool propose(struct incoming *d)
     slice info;
     e.message.hdr = d->hdr;
     e.message.data = d->data;
-    if (codec_headers_get(d->entry->message.hdr, header_name(HEADER_REQUEST_INFO), &info)) {
+    if (codec_headers_get_unchecked(d->entry->message.hdr, header_name(HEADER_REQUEST_INFO), &info)) {
         out->len = 0;
         codec_headers_set_unchecked(out, d->hdr, header_name(HEADER_REQUEST_INFO), info);
         e.message.hdr = codec_out_slice(out);

@@ -75,7 +75,7 @@ static slice original_reply_subject(const struct stream_message *m, char text[FA
     struct codec_arena room = codec_arena_on(text, FAST_REPLY_MAX);
     const struct codec_json_options o = {.arena = &room};
     slice said;
-    if (!codec_headers_get(m->hdr, header_name(HEADER_REQUEST_INFO), &said) ||
+    if (!codec_headers_get_unchecked(m->hdr, header_name(HEADER_REQUEST_INFO), &said) ||
         !codec_json_read(&info_table, &info, said, &o, &error))
         return m->reply;
     return info.reply;

@@ -1,7 +1,7 @@
 /* headers.h: finds all message headers that a stream acts on, in one pass over the header block.
  *
- * Names match as in codec_headers_get: they are case-sensitive, start a line, and the first occurrence
- * wins. Values point into the block. The functions are pure and may be called on any thread. */
+ * Names match as in codec_headers_get_unchecked: they are case-sensitive, start a line, and the first
+ * occurrence wins. Values point into the block. The functions are pure and may be called on any thread. */
 #ifndef JETSTREAM_STREAM_HEADERS_H
 #define JETSTREAM_STREAM_HEADERS_H
 

@@ -97,7 +97,7 @@ bool incoming_begin(struct incoming *d)
     if (e->trace == NULL)
         return true;
     slice explains;
-    if (d->hdr.len > 0 && codec_headers_get(d->hdr, SLICE_LIT(MSG_TRACE_EXPLAIN), &explains))
+    if (d->hdr.len > 0 && codec_headers_get_unchecked(d->hdr, SLICE_LIT(MSG_TRACE_EXPLAIN), &explains))
         return drop_trace_headers(d);
     /* The trace header is disabled in the stored message, so that later deliveries are not traced again. */
     return e->trace_only || !header_found(&d->headers, HEADER_TRACE_DEST) ||

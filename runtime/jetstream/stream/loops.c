@@ -75,7 +75,7 @@ bool loop_extend_path(struct stream *s, const struct stream_message *m, struct c
     unsigned rounds = 0;
     mark_of(s, m->subject, mark);
     if (m->hdr.len > 0)
-        codec_headers_get(m->hdr, SLICE_LIT(PATH_HEADER), &path);
+        codec_headers_get_unchecked(m->hdr, SLICE_LIT(PATH_HEADER), &path);
     for (size_t at = 0; at + MARK_LEN <= path.len; at += MARK_LEN)
         rounds += memcmp(path.ptr + at, mark, MARK_LEN) == 0;
     if (rounds >= PATH_ROUNDS || path.len >= (size_t)PATH_HOPS * MARK_LEN) {
@@ -97,7 +97,7 @@ bool loop_check_publish(struct stream *s, const struct stream_message *m, struct
     slice path;
     if (is_delivery(m))
         return loop_extend_path(s, m, hdr, now);
-    if (m->hdr.len > 0 && codec_headers_get(m->hdr, SLICE_LIT(PATH_HEADER), &path))
+    if (m->hdr.len > 0 && codec_headers_get_unchecked(m->hdr, SLICE_LIT(PATH_HEADER), &path))
         codec_headers_strip(hdr, m->hdr, SLICE_LIT(PATH_HEADER));
     return true;
 }

@@ -39,7 +39,7 @@ static inline struct stream_message mqtt_without_response_topic(struct stream_me
 {
     slice topic;
     if (slice_starts(m.hdr, SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:")) &&
-        codec_headers_get(m.hdr, SLICE_LIT("Nmqtt-Reply"), &topic) &&
+        codec_headers_get_unchecked(m.hdr, SLICE_LIT("Nmqtt-Reply"), &topic) &&
         slice_eq(reply_prefix_strip(m.reply), topic))
         m.reply = SLICE_EMPTY;
     return m;

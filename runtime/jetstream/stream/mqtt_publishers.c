@@ -91,7 +91,7 @@ int64_t mqtt_copy_repeats_since(slice hdr)
 {
     slice digits = SLICE_EMPTY;
     uint64_t since = 0;
-    codec_headers_get(hdr, SLICE_LIT(SINCE), &digits);
+    codec_headers_get_unchecked(hdr, SLICE_LIT(SINCE), &digits);
     for (size_t i = 0; i < digits.len; i++)
         since = since * 10 + (uint8_t)(digits.ptr[i] - '0');
     return since <= INT64_MAX ? (int64_t)since : 0;

@@ -61,7 +61,7 @@ static bool returns_to_origin(const struct stream_config *c, const struct stream
 {
     enum { FIELDS_BEFORE_SUBJECT = 4 };
     slice source;
-    if (!codec_headers_get(m->hdr, header_name(HEADER_STREAM_SOURCE), &source))
+    if (!codec_headers_get_unchecked(m->hdr, header_name(HEADER_STREAM_SOURCE), &source))
         return false;
     if (starts_with_word(source, c->name))
         return true;

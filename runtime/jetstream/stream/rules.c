@@ -151,7 +151,8 @@ bool keeps_id(const struct stream *s, slice hdr)
 {
     slice origin;
     return s->config.duplicate_window > 0 || dead_copy_addressee(hdr).len > 0 ||
-           (s->config.sources.count > 0 && !codec_headers_get(hdr, SLICE_LIT("Nats-Stream-Source"), &origin));
+           (s->config.sources.count > 0 &&
+            !codec_headers_get_unchecked(hdr, SLICE_LIT("Nats-Stream-Source"), &origin));
 }
 
 size_t lasting_ids(const struct stream *s)
@@ -198,7 +199,7 @@ void stream_prefetch_id(const struct stream *s, slice hdr)
 {
     enum { CACHED_IDS = 32768 }; /* Up to this many IDs, the table's slots fit into the processor's cache. */
     slice id;
-    if (s->ids.count > CACHED_IDS && codec_headers_get(hdr, SLICE_LIT("Nats-Msg-Id"), &id))
+    if (s->ids.count > CACHED_IDS && codec_headers_get_unchecked(hdr, SLICE_LIT("Nats-Msg-Id"), &id))
         msg_ids_prefetch(&s->ids, id);
 }
 

@@ -144,7 +144,8 @@ static bool holds_other_message(const struct incoming *d, slice subject)
     slice pattern;
     if (d->s->schedules_scan &&
         store_load_last(d->s->store, subject, &last) == STORE_OK) /* The table is incomplete during a scan. */
-        return !codec_headers_get(last.hdr, header_name(HEADER_SCHEDULE), &pattern) || pattern.len == 0;
+        return !codec_headers_get_unchecked(last.hdr, header_name(HEADER_SCHEDULE), &pattern) ||
+               pattern.len == 0;
     return store_subject_state(d->s->store, subject, &st) == STORE_OK && st.msgs > 0 &&
            (d->s->schedules == NULL || !schedule_table_find(d->s->schedules, subject, &seq, &next));
 }

@@ -39,7 +39,7 @@ void mqtt_message_drop(struct mqtt_message *m)
 uint8_t mqtt_published_qos(slice hdr)
 {
     slice value;
-    if (hdr.len == 0 || !codec_headers_get(hdr, SLICE_LIT("Nmqtt-Pub"), &value) || value.len == 0 ||
+    if (hdr.len == 0 || !codec_headers_get_unchecked(hdr, SLICE_LIT("Nmqtt-Pub"), &value) || value.len == 0 ||
         value.ptr[0] < '0' || value.ptr[0] > '9')
         return 0;
     return value.ptr[0] > '2' ? 2 : (uint8_t)(value.ptr[0] - '0');
@@ -61,7 +61,7 @@ struct mqtt_stamp mqtt_stamp_named(slice hdr, const char *name)
     const struct mqtt_stamp none = {.time = 0};
     slice value;
     int64_t time = 0;
-    if (!codec_headers_get(hdr, slice_str(name), &value) || value.len <= DOMAIN_HASH + 1)
+    if (!codec_headers_get_unchecked(hdr, slice_str(name), &value) || value.len <= DOMAIN_HASH + 1)
         return none;
     for (size_t i = DOMAIN_HASH + 1; i < value.len; i++) {
         if (value.ptr[i] < '0' || value.ptr[i] > '9' || time >= INT64_MAX / 11)
@@ -109,7 +109,7 @@ static int flags_of(slice hdrs, slice *payload, void **memory)
 {
     slice value;
     int64_t flags = -1;
-    if (!codec_headers_get(hdrs, SLICE_LIT("Nmqtt-RFlags"), &value)) {
+    if (!codec_headers_get_unchecked(hdrs, SLICE_LIT("Nmqtt-RFlags"), &value)) {
         flags = read_legacy_retained(payload, memory);
     } else if (value.len == 1) {
         uint8_t b = value.ptr[0];

@@ -258,7 +258,9 @@ static int64_t read_number(slice text)
 int64_t mqtt_expiry_of(slice hdr)
 {
     slice value;
-    return hdr.len > 0 && codec_headers_get(hdr, SLICE_LIT(OWN "Expires"), &value) ? read_number(value) : 0;
+    return hdr.len > 0 && codec_headers_get_unchecked(hdr, SLICE_LIT(OWN "Expires"), &value)
+               ? read_number(value)
+               : 0;
 }
 
 bool mqtt_has_expired(slice hdr, int64_t now_ms)
@@ -305,7 +307,7 @@ void mqtt_properties_write(slice hdr, slice reply, bool stored, int64_t now_ms, 
     slice value;
     if (!is_harmless(reply))
         reply = SLICE_EMPTY;
-    if (reply.len == 0 && hdr.len > 0 && codec_headers_get(hdr, SLICE_LIT(OWN "Reply"), &value))
+    if (reply.len == 0 && hdr.len > 0 && codec_headers_get_unchecked(hdr, SLICE_LIT(OWN "Reply"), &value))
         reply = value;
     write_response_topic(&w, reply);
     while (codec_headers_next(&parser, &hdr, &e) == CODEC_EVENT && e.kind != CODEC_HEADERS_END) {

@@ -233,8 +233,9 @@ static slice stage_subject(const struct client *c, uint16_t id, char **text)
 static bool is_same_publish(const struct mqtt_message *m, const struct mqtt_js_message *staged)
 {
     slice a, b;
-    return slice_eq(m->payload, staged->data) && codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-Subject"), &a) &&
-           codec_headers_get(staged->hdrs, SLICE_LIT("Nmqtt-Subject"), &b) && slice_eq(a, b);
+    return slice_eq(m->payload, staged->data) &&
+           codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nmqtt-Subject"), &a) &&
+           codec_headers_get_unchecked(staged->hdrs, SLICE_LIT("Nmqtt-Subject"), &b) && slice_eq(a, b);
 }
 
 static void write_staged(struct mqtt_ack *a);
@@ -439,8 +440,9 @@ static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
     slice flags, subject;
     char msg_id[MQTT_RECORD_SUBJECT];
     a->staged = staged->seq;
-    if (!codec_headers_get(staged->hdrs, SLICE_LIT("Nmqtt-Pub"), &flags) || flags.len == 0 ||
-        flags.ptr[0] != '2' || !codec_headers_get(staged->hdrs, SLICE_LIT("Nmqtt-Subject"), &subject) ||
+    if (!codec_headers_get_unchecked(staged->hdrs, SLICE_LIT("Nmqtt-Pub"), &flags) || flags.len == 0 ||
+        flags.ptr[0] != '2' ||
+        !codec_headers_get_unchecked(staged->hdrs, SLICE_LIT("Nmqtt-Subject"), &subject) ||
         subject.len == 0) {
         mqtt_fail(a->client, "invalid message in QoS2 PUBREL stream");
         return;
@@ -450,7 +452,7 @@ static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
     struct codec_out lines = {.grow = delivery_text_grow};
     slice reply = SLICE_EMPTY;
     mqtt_properties_lines(staged->hdrs, &lines);
-    codec_headers_get(staged->hdrs, SLICE_LIT("Nmqtt-Reply"), &reply);
+    codec_headers_get_unchecked(staged->hdrs, SLICE_LIT("Nmqtt-Reply"), &reply);
     const struct mqtt_publication p = {.subject = subject,
                                        .payload = staged->data,
                                        .qos = 2,
@@ -521,8 +523,8 @@ static bool request_mapped_copy(struct mqtt_ack *a, slice id)
     const struct mqtt_js_message *staged = &a->loaded->message;
     struct codec_out subject = {.grow = delivery_text_grow}, hdr = {.grow = delivery_text_grow};
     slice topic, flags;
-    if (!codec_headers_get(staged->hdrs, SLICE_LIT("Nmqtt-Subject"), &topic) || topic.len == 0 ||
-        !codec_headers_get(staged->hdrs, SLICE_LIT("Nmqtt-Pub"), &flags))
+    if (!codec_headers_get_unchecked(staged->hdrs, SLICE_LIT("Nmqtt-Subject"), &topic) || topic.len == 0 ||
+        !codec_headers_get_unchecked(staged->hdrs, SLICE_LIT("Nmqtt-Pub"), &flags))
         return false; /* release() refuses it. */
     codec_out_put(&subject, SLICE_LIT(QUEUES_TOPICS));
     codec_out_put(&subject, topic);
@@ -561,7 +563,7 @@ static void on_mark_loaded(void *ctx, const struct mqtt_reply *r)
     else if (answer.outcome != MQTT_ABSENT)
         mqtt_ack_fail(a, &answer);
     const bool waits = a->is_marked &&
-                       codec_headers_get(answer.message.hdrs, SLICE_LIT(MQTT_UNCOPIED), &unused) &&
+                       codec_headers_get_unchecked(answer.message.hdrs, SLICE_LIT(MQTT_UNCOPIED), &unused) &&
                        request_mapped_copy(a, answer.message.data);
     free(answer.memory);
     mqtt_ack_settle(a); /* The wait for the staged message is still open, so `a` lives on. */

@@ -296,7 +296,8 @@ void mqtt_retained_expire(struct mqtt_account *a, struct net_loop *l)
 bool mqtt_retained_is_from_here(const struct mqtt_host *h, slice hdr)
 {
     slice origin;
-    return codec_headers_get(hdr, SLICE_LIT("Nmqtt-ROrigin"), &origin) && slice_eq_str(origin, h->node);
+    return codec_headers_get_unchecked(hdr, SLICE_LIT("Nmqtt-ROrigin"), &origin) &&
+           slice_eq_str(origin, h->node);
 }
 
 struct eviction {
@@ -337,7 +338,7 @@ static bool lost_permission(const void *account, const struct mqtt_node *n)
     const struct mqtt_account *a = account;
     slice source;
     if (!mqtt_retained_is_from_here(a->host, n->message->hdr) ||
-        !codec_headers_get(n->message->hdr, SLICE_LIT("Nmqtt-RSource"), &source))
+        !codec_headers_get_unchecked(n->message->hdr, SLICE_LIT("Nmqtt-RSource"), &source))
         return false;
     const struct user *u = accounts_user(accounts_now(&a->host->clients->accounts), source, false);
     return u != NULL && u->account == a->account &&

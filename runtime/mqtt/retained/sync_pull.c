@@ -174,7 +174,7 @@ static bool differs(const struct mqtt_message *m, const struct mqtt_message *old
 static bool has_qos(const struct mqtt_message *m)
 {
     slice flags;
-    if (!codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-RFlags"), &flags) || flags.len == 0)
+    if (!codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nmqtt-RFlags"), &flags) || flags.len == 0)
         return false;
     uint8_t digit = flags.ptr[flags.len - 1];
     return digit == '3' || digit == '5' || digit == 'b' || digit == 'd';

@@ -193,7 +193,8 @@ static void trace(struct client *to, const struct mqtt_out *p)
 static void note_reply(struct client *to, const struct mqtt_out *p)
 {
     slice reply = p->reply;
-    if (mqtt_is_v5(to) && (reply.len > 0 || codec_headers_get(p->hdr, SLICE_LIT("Nmqtt-Reply"), &reply)))
+    if (mqtt_is_v5(to) &&
+        (reply.len > 0 || codec_headers_get_unchecked(p->hdr, SLICE_LIT("Nmqtt-Reply"), &reply)))
         client_note_reply(to, reply, env_mono_ns(to->host->env));
 }
 
@@ -219,7 +220,7 @@ uint8_t mqtt_retain_flag(uint32_t options, slice hdr)
 {
     slice value;
     return (options & MQTT_AS_PUBLISHED) && hdr.len > 0 &&
-           codec_headers_get(hdr, SLICE_LIT("Nmqtt-Retain"), &value);
+           codec_headers_get_unchecked(hdr, SLICE_LIT("Nmqtt-Retain"), &value);
 }
 
 static bool denies(const struct delivery *d, struct client *to, const struct sub *sub, slice subject)

@@ -181,8 +181,8 @@ void mqtt_match_stored(struct mqtt_session *s, uint64_t seq, const struct mqtt_m
                        struct mqtt_match *found, struct byte_buf *identified)
 {
     slice publisher;
-    bool own =
-        codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-From"), &publisher) && slice_eq_str(publisher, s->hash);
+    bool own = codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nmqtt-From"), &publisher) &&
+               slice_eq_str(publisher, s->hash);
     lock(s);
     search_filters(&s->matcher, &(struct search){consider_stored, m->subject, seq, own, found, identified});
     unlock(s);

@@ -461,7 +461,7 @@ static uint16_t pubrel_id(const struct mqtt_message *m)
 {
     slice value;
     unsigned id = 0;
-    if (m == NULL || !codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-PubRel"), &value))
+    if (m == NULL || !codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nmqtt-PubRel"), &value))
         return 0;
     for (size_t i = 0; i < value.len && id <= UINT16_MAX; i++)
         id = id * 10 + (unsigned)(value.ptr[i] - '0');

@@ -409,7 +409,8 @@ static bool is_wanted(struct mqtt_session *s, struct mqtt_entry *e, struct byte_
     if (e->source.feed == s->reader)
         return choose_filter(s, e, others);
     if ((e->filter->options & MQTT_NO_LOCAL) &&
-        codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-From"), &publisher) && slice_eq_str(publisher, s->hash))
+        codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nmqtt-From"), &publisher) &&
+        slice_eq_str(publisher, s->hash))
         return false;
     return !(mqtt_starts_with_wildcard(e->filter->subject) && m->subject.ptr[0] == '$');
 }

@@ -89,7 +89,8 @@ static bool write_mark(struct sweep *s, bool lacks_copy)
     struct codec_out subject = {.grow = delivery_text_grow};
     slice domain;
     static_assert(sizeof hdr > sizeof line + sizeof "NATS/1.0\r\n" MQTT_UNCOPIED ":1\r\n\r\n");
-    if (codec_headers_get(staged->hdrs, SLICE_LIT("Nmqtt-Domain"), &domain) && domain.len == MQTT_HASH)
+    if (codec_headers_get_unchecked(staged->hdrs, SLICE_LIT("Nmqtt-Domain"), &domain) &&
+        domain.len == MQTT_HASH)
         snprintf(line, sizeof line, "Nmqtt-Domain:%.*s\r\n", (int)MQTT_HASH, (const char *)domain.ptr);
     if (line[0] != '\0' || lacks_copy)
         snprintf(hdr, sizeof hdr, "NATS/1.0\r\n%s%s\r\n", line, lacks_copy ? MQTT_UNCOPIED ":1\r\n" : "");

@@ -264,7 +264,7 @@ static void judge(struct world *w, enum way way, const struct sim_msg *m, const 
     if (value[0] == '\0'
             ? first != NULL
             : first == NULL || strcasestr(first + 1, "Midge-Publisher") != NULL ||
-                  !codec_headers_get(slice_str(m->headers), SLICE_LIT("Midge-Publisher"), &found) ||
+                  !codec_headers_get_unchecked(slice_str(m->headers), SLICE_LIT("Midge-Publisher"), &found) ||
                   !slice_eq_str(found, value))
         fail(w, "named", way, token_format("\"%s\" is not in %s", value, m->headers));
     sender_totals.named[way] += value[0] != '\0';

@@ -142,7 +142,12 @@ static void test_get(void)
     CU_ASSERT(misses("Nats-Msg-Id: a\r\n\r\n", "Nats-Msg-Id"));
     CU_ASSERT(misses("NATS/1.0\r\nK : a\r\n\r\n", "K"));
     CU_ASSERT(finds("x\r\nK: a\r\n\r\n", "K", "a"));
-    CU_ASSERT(finds("NATS/1.0\r\n\r\nK: a\r\n\r\n", "K", "a"));
+    CU_ASSERT(misses("NATS/1.0\r\n\r\nK: a\r\n\r\n", "K"));
+    const char *with_body = "NATS/1.0\r\nA: 1\r\n\r\nbody\r\nK: a\r\n\r\n";
+    slice value;
+    CU_ASSERT(finds(with_body, "A", "1") && misses(with_body, "K"));
+    CU_ASSERT(codec_headers_get_unchecked(slice_str(with_body), SLICE_LIT("K"), &value) &&
+              slice_eq_str(value, "a"));
     CU_ASSERT(finds("NATS/1.0\r\nK: a", "K", "a"));
     CU_ASSERT(finds("NATS/1.0\r\nK: a\rb\r\n", "K", "a\rb"));
     CU_ASSERT(finds("NATS/1.0\r\nK:", "K", ""));

@@ -391,7 +391,7 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
                                .reply_in = c->system->name,
                                .hdr = l->hdr,
                                .data = l->data};
-    if (codec_headers_get(l->hdr, SLICE_LIT(CLIENT_INFO_HEADER), &r.client)) {
+    if (codec_headers_get_unchecked(l->hdr, SLICE_LIT(CLIENT_INFO_HEADER), &r.client)) {
         /* A request with an unreadable header must not be taken for one of the system account. */
         if (!client_info_read(l->hdr, &info, room)) {
             log_limited_key(c->node->options.log, LOG_WRN, SLICE_LIT(CLIENT_INFO_HEADER),

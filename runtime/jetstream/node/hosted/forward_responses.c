@@ -140,7 +140,7 @@ static bool is_granted(const struct hosted_stream *h, const struct forward_messa
 {
     slice unused;
     return (reply->response == SHARE_SINGLETON &&
-            !codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-Reply"), &unused)) ||
+            !codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nmqtt-Reply"), &unused)) ||
            import_sealed_is_granted(reply, m->from, h->account);
 }
 

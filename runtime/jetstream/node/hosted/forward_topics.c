@@ -196,15 +196,15 @@ static struct copies as_request(const struct copies *c, const struct forward_mes
     struct copies request = *c;
     slice unused;
     terms.topic = SLICE_EMPTY;
-    if (!codec_headers_get(m->hdr, SLICE_LIT(MQTT_UNVOUCHED), &unused))
-        codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-Reply"), &terms.topic);
-    request.request =
-        (struct stored_request){.responder = c->share->account,
-                                .requestor = m->from,
-                                .reply = terms,
-                                .export = export,
-                                .key = m->key,
-                                .is_imported = codec_headers_get(m->hdr, SLICE_LIT(MQTT_IMPORTED), &unused)};
+    if (!codec_headers_get_unchecked(m->hdr, SLICE_LIT(MQTT_UNVOUCHED), &unused))
+        codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nmqtt-Reply"), &terms.topic);
+    request.request = (struct stored_request){
+        .responder = c->share->account,
+        .requestor = m->from,
+        .reply = terms,
+        .export = export,
+        .key = m->key,
+        .is_imported = codec_headers_get_unchecked(m->hdr, SLICE_LIT(MQTT_IMPORTED), &unused)};
     return request;
 }
 
@@ -226,7 +226,7 @@ static void add_imports_of(const struct copies *c, const struct forward_message 
     const struct share *own = c->share, *other = account_share(from);
     const slice stored = m->subject, topic = mqtt_stored_topic(stored);
     slice came = SLICE_EMPTY;
-    codec_headers_get(m->hdr, SLICE_LIT(MQTT_IMPORTED), &came);
+    codec_headers_get_unchecked(m->hdr, SLICE_LIT(MQTT_IMPORTED), &came);
     for (size_t i = 0; own != NULL && came.len == 0 && i < own->stream_count; i++) {
         const struct stream_import *s = own->streams[i].import;
         const struct import im = {FORWARD_STREAM_IMPORT, s->subject, s->local, s->transform, s->same};
@@ -277,7 +277,7 @@ bool forward_write_headers(const struct forward_message *m, slice hdr, enum forw
                is_service = is_singleton || way == FORWARD_SERVICE_IMPORT;
     const slice from = m->target;
     slice via = SLICE_EMPTY;
-    codec_headers_get(hdr, SLICE_LIT(QUEUES_VIA), &via);
+    codec_headers_get_unchecked(hdr, SLICE_LIT(QUEUES_VIA), &via);
     const uint8_t hops = via.len > 0 && via.ptr[0] > '0' ? via.ptr[0] : '0';
     if (hops >= '9')
         return false;

@@ -35,7 +35,7 @@ static bool takes_id(const struct hosted_stream *h, const struct stream_message 
     const int32_t most = stream_config(h->engine)->max_msg_size;
     const size_t hdr = m->hdr.len + ID_LINE_SIZE;
     slice own;
-    return m->hdr.len > 2 && !codec_headers_get(m->hdr, SLICE_LIT("Nats-Msg-Id"), &own) &&
+    return m->hdr.len > 2 && !codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nats-Msg-Id"), &own) &&
            hdr <= HEADERS_MAX && (most < 0 || hdr + m->data.len <= (size_t)most);
 }
 

@@ -431,7 +431,7 @@ static bool is_new_foreign_retained_topic(const struct hosted_stream *h, const s
     slice stamp;
     hash_name8(h->shard->node->options.domain, own);
     return h->shard->node->options.mqtt_edge &&
-           codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-RStamp"), &stamp) &&
+           codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nmqtt-RStamp"), &stamp) &&
            !slice_starts(stamp, slice_make(own, sizeof own)) &&
            store_subject_state(stream_store(h->engine), m->subject, &found) == STORE_NOT_FOUND;
 }
@@ -546,7 +546,8 @@ bool hosted_is_staged_elsewhere(const struct hosted_stream *h, slice hdr)
 {
     char own[8];
     slice domain;
-    if (h->kind != STREAM_KIND_MQTT_STAGED || !codec_headers_get(hdr, SLICE_LIT("Nmqtt-Domain"), &domain))
+    if (h->kind != STREAM_KIND_MQTT_STAGED ||
+        !codec_headers_get_unchecked(hdr, SLICE_LIT("Nmqtt-Domain"), &domain))
         return false;
     hash_name8(h->shard->node->options.domain, own);
     return !slice_eq(domain, slice_make(own, sizeof own));
