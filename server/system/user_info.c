@@ -6,6 +6,7 @@
 #include "delivery/event.h"
 #include "server/monitor/monitor.h"
 #include "server/monitor/problem_scan.h"
+#include <midge/subject.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
@@ -65,52 +66,105 @@ static void put_answer(struct user_info *u, const struct origin *from, const str
 struct scan_request {
     struct user_info *info;
     struct delivery *delivery; /* of the requestor's loop */
-    size_t reply_len;
-    uint8_t reply[];
+    slice reply;
+    slice account; /* The reply lists the problems of this account. If it is empty, so is the reply. */
+    uint8_t bytes[];
 };
+
+static void reply_with_problems(struct user_info *u, struct delivery *d, slice reply, slice account)
+{
+    struct account *system = accounts_system(accounts_now(&u->server->host->accounts));
+    struct codec_out json = {.grow = delivery_text_grow};
+    struct codec_json_writer w = codec_json_writer_on(&json);
+    codec_json_object(&w);
+    monitor_put_problems(u->monitor, &w, account);
+    codec_json_object_end(&w);
+    if (system != NULL)
+        event_send(d, system, reply, &json);
+    free(json.ptr);
+}
 
 static void on_scanned(void *ctx, bool is_complete)
 {
     struct scan_request *r = ctx;
     atomic_store(&r->info->is_scanning, false);
-    if (is_complete && !r->delivery->loop->stopping) {
-        struct account *system = accounts_system(accounts_now(&r->info->server->host->accounts));
-        uint8_t room[2];
-        struct codec_out json = codec_out_on(room, sizeof room);
-        codec_out_put(&json, SLICE_LIT("{}"));
-        if (system != NULL)
-            event_send(r->delivery, system, slice_make(r->reply, r->reply_len), &json);
-    }
+    if (is_complete && !r->delivery->loop->stopping)
+        reply_with_problems(r->info, r->delivery, r->reply, r->account);
     free(r);
 }
 
 /* Starts a scan whose end sends the reply. Returns false if one is running already. */
-static bool begin_scan(struct user_info *u, struct delivery *d, slice reply)
+static bool begin_scan(struct user_info *u, struct delivery *d, slice reply, slice account)
 {
     if (atomic_exchange(&u->is_scanning, true))
         return false;
-    struct scan_request *r = must_malloc(sizeof *r + reply.len);
-    *r = (struct scan_request){.info = u, .delivery = d, .reply_len = reply.len};
-    memcpy(r->reply, reply.ptr, reply.len);
+    struct scan_request *r = must_malloc(sizeof *r + reply.len + account.len);
+    *r = (struct scan_request){.info = u,
+                               .delivery = d,
+                               .reply = slice_make(r->bytes, reply.len),
+                               .account = slice_make(r->bytes + reply.len, account.len)};
+    memcpy(r->bytes, reply.ptr, reply.len);
+    memcpy(r->bytes + reply.len, slice_ptr(account), account.len);
     problem_scan(u->monitor, &(struct problem_observer){
                                  .depth = SCAN_ALL, .sink.ctx = r, .done = on_scanned, .home = d->loop});
     return true;
 }
 
+/* Publishes the request again, with the body "USER_INFO_OF_PEER ID REPLY ACCOUNT". */
+static void pass_to_peer(struct delivery *d, struct account *system, const struct message *m)
+{
+    uint8_t room[CLIENT_INFO_ROOM];
+    struct client_info asks;
+    const slice id = slice_from(m->data, strlen(USER_INFO_OF_PEER));
+    if (!codec_subject_is_valid(id) || memchr(id.ptr, ' ', id.len) != NULL ||
+        !client_info_read(m->hdr, &asks, room))
+        return;
+    struct codec_out body = {.grow = delivery_text_grow};
+    const slice parts[] = {m->data, SLICE_LIT(" "), m->reply, SLICE_LIT(" "), asks.account};
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
+        codec_out_put(&body, parts[i]);
+    event_send(d, system, m->subject, &body);
+    free(body.ptr);
+}
+
+/* Takes the text up to the next blank off `rest`. */
+static slice next_word(slice *rest)
+{
+    const uint8_t *blank = memchr(slice_ptr(*rest), ' ', rest->len);
+    const slice word = blank == NULL ? *rest : slice_first(*rest, (size_t)(blank - rest->ptr));
+    *rest = slice_from(*rest, word.len + (blank != NULL));
+    return word;
+}
+
+static void answer_peer(struct user_info *u, struct delivery *d, slice body)
+{
+    slice account = slice_from(body, strlen(USER_INFO_OF_PEER));
+    const slice id = next_word(&account), reply = next_word(&account);
+    if (slice_eq_str(id, u->server->identity->id) && codec_subject_is_valid(reply) &&
+        !codec_subject_has_wildcard(reply) && !begin_scan(u, d, reply, account))
+        reply_with_problems(u, d, reply, account);
+}
+
 static enum delivery_verdict answer(struct delivery_service *s, struct delivery *d, struct origin *from,
                                     struct message *m)
 {
-    struct codec_out json = {.grow = delivery_text_grow};
-    struct account *system =
-        accounts_system(accounts_now(&CONTAINER_OF(s, struct user_info, service)->server->host->accounts));
-    if (m->reply.len == 0 || system == NULL || from->from == FROM_ROUTE || from->from == FROM_GATEWAY)
+    struct user_info *u = CONTAINER_OF(s, struct user_info, service);
+    struct account *system = accounts_system(accounts_now(&u->server->host->accounts));
+    const bool is_from_peer = from->from == FROM_ROUTE || from->from == FROM_GATEWAY;
+    const bool names_server = slice_starts(m->data, SLICE_LIT(USER_INFO_OF_PEER));
+    if (is_from_peer && names_server && m->hdr.len == 0)
+        answer_peer(u, d, m->data);
+    if (m->reply.len == 0 || system == NULL || is_from_peer)
         return DELIVERY_YES;
-    if (slice_eq_str(m->data, USER_INFO_SCAN) && may_see_problems(from) &&
-        begin_scan(CONTAINER_OF(s, struct user_info, service), d, m->reply))
-        return DELIVERY_YES;
-    put_answer(CONTAINER_OF(s, struct user_info, service), from, m, &json);
-    event_send(d, system, m->reply, &json);
-    free(json.ptr);
+    if (names_server && may_see_problems(from)) {
+        pass_to_peer(d, system, m);
+    } else if (!slice_eq_str(m->data, USER_INFO_SCAN) || !may_see_problems(from) ||
+               !begin_scan(u, d, m->reply, SLICE_EMPTY)) {
+        struct codec_out json = {.grow = delivery_text_grow};
+        put_answer(u, from, m, &json);
+        event_send(d, system, m->reply, &json);
+        free(json.ptr);
+    }
     return DELIVERY_YES;
 }
 

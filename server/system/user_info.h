@@ -7,7 +7,11 @@
  * The body USER_INFO_WITH_PROBLEMS adds this server's problems for `midge health`. They name streams and
  * consumers, so only a client without restricted permissions gets them. They are those of the last scan.
  * With the body USER_INFO_SCAN the server first scans, and then replies with an empty object. Only one such
- * scan runs at a time; meanwhile that request gets the ordinary reply. */
+ * scan runs at a time; meanwhile that request gets the ordinary reply.
+ *
+ * USER_INFO_OF_PEER, followed by a server's ID, requests that server's problems. Only the client's own server
+ * knows its permissions, so it checks them, and publishes the request again with the reply subject and the
+ * account. That copy has no headers, whereas an import adds one to every request of a client. */
 #ifndef SERVER_USER_INFO_H
 #define SERVER_USER_INFO_H
 
@@ -16,6 +20,7 @@
 
 #define USER_INFO_WITH_PROBLEMS "{\"midge_problems\":true}"
 #define USER_INFO_SCAN          "{\"midge_scan\":true}"
+#define USER_INFO_OF_PEER       "midge_problems_of "
 
 struct monitor;
 

@@ -352,6 +352,27 @@ def test_a_dead_letter_subject_on_a_stream_reaches_its_consumers(p):
     assert settings(p, "stream", "OLD") == {"dead_letter": "dead"}
 
 
+def test_a_change_that_orphans_dead_letters_is_warned_of(p):
+    if p.program != MIDGE:
+        return
+
+    def warns(*args):
+        done = subprocess.run([MIDGE, *args], cwd=p.dir, env=p.env, capture_output=True, text=True, check=True)
+        return "the dead-letter subject of consumer JOBS > c" in done.stderr
+
+    def file_warns(text):
+        (p.dir / "dead.conf").write_text("streams {%s}" % text)
+        return warns("apply", "dead.conf", "--dry-run")
+    p.serve(JETSTREAM)
+    p.run("stream", "add", "DEAD", "--subjects", "dead.>,other")
+    p.run("stream", "add", "JOBS")
+    p.run("consumer", "add", "JOBS", "c", "--dead-letter", "dead.mail")
+    moved = 'DEAD {subjects: ["failed.>"]}'
+    assert file_warns(moved) and warns("stream", "edit", "DEAD", "--subjects", "failed.>", "--dry-run")
+    assert not file_warns('DEAD {subjects: ["dead.*"]}') and not file_warns(moved + ', NEW {subjects: ["dead.>"]}')
+    assert not file_warns(moved + ', JOBS {consumers {c {metadata {"midge.dead_letter": "failed.mail"}}}}')
+
+
 def test_the_go_server_gets_no_setting_that_it_would_ignore(p):
     if p.program == MIDGE:
         return

@@ -21,6 +21,7 @@ accounts {
     users: [{user: admin, password: p}
       {user: till, password: p, permissions {publish {allow: ["orders.>", "jobs.>", "old.>"], deny: "orders.secret"}}}
       {user: meter, password: p, permissions {publish: "orders.>", subscribe {deny: ">"}}}
+      {user: limited, password: p, permissions {subscribe {deny: "jobs.>"}}}
       GRANTED
       {user: puller, password: p, permissions {publish: "$JS.API.CONSUMER.MSG.NEXT.JOBS.mail",
                                                subscribe {deny: "jobs.mail.hr"}}}]
@@ -574,6 +575,73 @@ def a_worker_acks_by_the_exit_code(p, count):
     assert "signal 9" in attempt(p, *work, "--count", 1, "--max-time", "100ms", *program, code=0).stderr
     assert [r["state"] for r in pending(p)] == ["delayed"]
     p.run(*work, "--idle", "100ms", *program)
+
+
+FAILING = """
+import sys
+body = sys.stdin.read()
+sys.stderr.write("\u00e4" * 100000 + f"\\nno {body}\\r\\nX: y\\n")
+sys.exit(65 if body == "bad" else 3)
+"""
+
+
+@on_one_and_three
+def dead_letters_name_their_cause_and_are_chosen_by_it(p, count):
+    serve(p, count)
+    add_queue(p, count, "--dead-letter", "dead", "--max-deliver", 2, "--backoff", "1ms")
+    publish(p, "bad", "disk", "route", "quota")
+    work = attempt(p, "consumer", "work", "JOBS", "mail", "--count", 7, "--", sys.executable, "-c", FAILING, code=0)
+    assert work.stderr.count("\u00e4") == 700000
+    until(lambda: p.json("stream", "info", "JOBS")["state"]["messages"] == 0)
+    letters = [base64.b64decode(p.json("stream", "get", "DEAD", n)["hdrs"]).decode() for n in range(1, 5)]
+    assert re.search("Reason: terminated\r\n.*Detail: exit code 65: \u00e4+ no bad  X: y\r\n", letters[0]), letters[0]
+    for letter, body in zip(letters[1:], ["disk", "route", "quota"]):
+        assert re.search(f"Reason: max_deliver\r\n.*Detail: exit code 3: \u00e4+ no {body}  X: y\r\n", letter), letter
+
+    redrive = ["consumer", "redrive", "JOBS", "mail"]
+    for refused in ["--reason", ""], ["--end-seq", 0], ["--start-seq", 3, "--end-seq", 2]:
+        p.run(*redrive, *refused, code=USAGE)
+    assert "only a dead letter" in p.run(*redrive, "--reason", "expired", "--without-letter", code=REFUSED)
+    assert p.json(*redrive, "--reason", "expired")["redriven"] == 0
+    for choice, body in ((["--reason", "no route"], "route"), (["--start-seq", 2, "--end-seq", 3], "disk"),
+                         (["--reason", "max_deliver"], "quota"), ([], "bad")):
+        assert p.json(*redrive, *choice)["redriven"] == 1
+        assert p.run("consumer", "next", "JOBS", "mail", "--raw").strip() == body
+
+
+def test_health_names_the_problems_of_all_servers(p):
+    if p.program != MIDGE:
+        return
+    ports = serve(p, 3)
+    add_queue(p, 1, "--dead-letter", "nowhere")
+    publish(p, "a")
+    p.run("consumer", "work", "JOBS", "mail", "--count", 1, "--", "sh", "-c", "exit 65")
+
+    def health(port, *flags):
+        return attempt(p, "health", "-s", f"127.0.0.1:{port}", *flags, code=0).stderr
+    until(lambda: "dead_letters_failing" in health(ports[0]))
+    outputs = [health(port) for port in ports]
+    assert [text.count("dead_letters_failing") for text in outputs] == [1, 1, 1], outputs
+    assert sum("dead_letters_failing on n" in text for text in outputs) == 2 and "not reported" not in "".join(outputs)
+    ids = [reply["server"]["id"] for reply in p.json("cluster", "info", *login("sys"))]
+    for port in ports:
+        assert "JOBS" not in health(port, *login("other"))
+        for server in ids:
+            for user, forged in ("limited", ""), ("other", " _INBOX.x SHOP"):
+                reply = attempt(p, "request", "$SYS.REQ.USER.INFO", f"midge_problems_of {server}{forged}", "--timeout",
+                                "100ms", "-s", f"127.0.0.1:{port}", *login(user))
+                assert "JOBS" not in reply.stdout
+
+
+def test_a_full_bucket_says_how_to_remove_a_key(p):
+    serve(p, 1)
+    p.run("kv", "add", "B", "--history", 5, "--max-bucket-size", 200)
+    p.run("kv", "put", "B", "k", "v")
+    p.run("kv", "put", "B", "other", "v" * 100)
+    for command in "del", "purge":
+        assert "midge stream purge KV_B --subject '$KV.B.k'" in p.run("kv", command, "B", "k", "-f", code=REFUSED)
+    p.run("stream", "purge", "KV_B", "--subject", "$KV.B.k", "-f")
+    p.run("kv", "get", "B", "k", code=NOT_FOUND)
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 #include "jetstream/consumer/consumer_private.h"
 
 #include <midge/ack.h>
+#include <midge/headers.h>
 
 /* ---- applying acks ---- */
 
@@ -120,13 +121,27 @@ static bool is_ignored(const struct consumer *c, const struct codec_ack_reply *t
            is_outdated(c, to);
 }
 
-static void handle_nak(struct consumer *c, const struct codec_ack_reply *to, slice rest, int64_t now)
+/* Makes a dead letter with the text of the NAK's Midge-Reason header, if the NAK ends the last delivery.
+ * Returns whether it has. */
+static bool exhaust_with_reason(struct consumer *c, uint64_t seq, slice hdr, int64_t now)
+{
+    slice reason;
+    if (c->settings.dead_letter.len == 0 || !codec_headers_get(hdr, SLICE_LIT("Midge-Reason"), &reason) ||
+        may_deliver_again(c, counted_deliveries(c, seq)))
+        return false;
+    advise_exhausted(c, seq, counted_deliveries(c, seq), now);
+    dead_letter(c, seq, CONSUMER_EXHAUSTED, reason, now);
+    return true;
+}
+
+static void handle_nak(struct consumer *c, const struct codec_ack_reply *to, slice hdr, slice rest,
+                       int64_t now)
 {
     int64_t wait = 0;
     if (to->consumer_seq > next_delivery(c) || awaits_ack(c, to->stream_seq) == NULL)
         return;
     advise_nak(c, to->consumer_seq, to->stream_seq, to->delivered, now);
-    if (forget_if_gone(c, to->stream_seq, now))
+    if (forget_if_gone(c, to->stream_seq, now) || exhaust_with_reason(c, to->stream_seq, hdr, now))
         return;
     if (!codec_ack_delay(rest, &wait))
         consumer_log(c, 2, "bad NAK delay value: \"%.*s\"", (int)(rest.len < 128 ? rest.len : 128),
@@ -216,8 +231,10 @@ void consumer_ack(struct consumer *c, const struct consumer_request *r, int64_t 
     struct codec_ack_reply to;
     if (!consumer_takes_acks(&c->config) || !codec_ack_reply_read(r->subject, &to) || to.stream_seq == 0)
         return;
-    used(c, now);
     const struct codec_ack ack = codec_ack_read(r->data);
+    /* A worker that hangs on a finished message reads nothing, although it goes on reporting progress. */
+    if (ack.kind != CODEC_ACK_PROGRESS || awaits_ack(c, to.stream_seq) != NULL)
+        used(c, now);
     if (is_ignored(c, &to, ack.kind)) {
         answer_ack(c, r->reply);
         return;
@@ -237,7 +254,7 @@ void consumer_ack(struct consumer *c, const struct consumer_request *r, int64_t 
         advise_terminated(c, to.consumer_seq, to.stream_seq, to.delivered, ack.rest, now);
         return;
     case CODEC_ACK_NAK:
-        handle_nak(c, &to, ack.rest, now);
+        handle_nak(c, &to, r->hdr, ack.rest, now);
         break;
     case CODEC_ACK_PROGRESS:
         progress(c, to.stream_seq, now);

@@ -246,6 +246,13 @@ bool dead_copy_is_from(slice hdr, slice account, slice domain)
            (named.len == 0 || slice_eq(named, domain));
 }
 
+bool dead_copy_has_reason(slice hdr, slice text)
+{
+    const slice detail = value_of(hdr, OURS "Detail");
+    return text.len == 0 || slice_eq(value_of(hdr, OURS "Reason"), text) ||
+           memmem(slice_ptr(detail), detail.len, text.ptr, text.len) != NULL;
+}
+
 void dead_copy_names(slice hdr, slice *stream, slice *consumer)
 {
     *stream = value_of(hdr, OURS "Stream");

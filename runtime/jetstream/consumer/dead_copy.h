@@ -58,6 +58,9 @@ bool dead_copy_is_unchecked(slice hdr);
 /* Returns true if the headers name the stream and consumer of `origin`, but another account or domain. */
 bool dead_copy_is_namesake(slice hdr, const struct dead_origin *origin);
 
+/* Returns true if `text` is the dead letter's reason, or a part of its detail. The empty text always is. */
+bool dead_copy_has_reason(slice hdr, slice text);
+
 /* Sets the stream and the consumer that a dead letter names. The slices point into its headers. */
 void dead_copy_names(slice hdr, slice *stream, slice *consumer);
 /* Returns true if the headers claim to be those of a dead letter. */

@@ -42,6 +42,8 @@
 struct body {
     void *memory;
     slice key, stream, domain;
+    slice
+        reason; /* If it is not empty, only the dead letters that dead_copy_has_reason accepts are wanted. */
     uint64_t start_seq, end_seq, max;
     bool has_key;        /* The empty key is a key like any other. */
     bool unverified;     /* The client also wants the dead letters that lack this consumer's signature. */
@@ -51,6 +53,7 @@ static const struct codec_json_field body_rows[] = {
     CODEC_JSON_FIELD_HAS(struct body, key, has_key, "key", CODEC_JSON_T_STRING, KEEP),
     FIELD(struct body, stream, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct body, domain, CODEC_JSON_T_STRING, KEEP),
+    FIELD(struct body, reason, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct body, start_seq, CODEC_JSON_T_UINT, KEEP),
     FIELD(struct body, end_seq, CODEC_JSON_T_UINT, KEEP),
     FIELD(struct body, max, CODEC_JSON_T_UINT, KEEP),
@@ -675,8 +678,9 @@ static void on_dead_letter_read(struct consumer *c, const struct letter *l, int6
     bool ok = codec_out_ok(&original);
     bool wanted = ours && ok &&
                   ((e != NULL && e->b == CONSUMER_REDRIVING) ||
-                   (v.key.len > 0 && slice_eq(v.key, c->redrive->body.key)) ||
-                   has_key(c, v.subject, codec_out_slice(&original)));
+                   (dead_copy_has_reason(l->hdrs, c->redrive->body.reason) &&
+                    ((v.key.len > 0 && slice_eq(v.key, c->redrive->body.key)) ||
+                     has_key(c, v.subject, codec_out_slice(&original)))));
     free(original.ptr);
     if (!ok)
         fail(c, SLICE_LIT("out of memory"), now);
@@ -876,7 +880,8 @@ void redrive_run(struct consumer *c, int64_t now)
 
 /* ---- the client's request ---- */
 
-static bool read_body(const struct consumer *c, slice json, struct body *b, struct js_failure *why)
+static bool read_body(const struct consumer *c, slice json, bool release, struct body *b,
+                      struct js_failure *why)
 {
     if (c->redrive != NULL && (!is_cleanup(c->redrive) || c->redrive->interrupted != NULL))
         return js_fail_text(why, JS_ERR_STREAM_GENERAL, "%s", "another redrive or release is running");
@@ -884,6 +889,9 @@ static bool read_body(const struct consumer *c, slice json, struct body *b, stru
         return js_fail(why, JS_ERR_BAD_REQUEST);
     if (json.len > 0 && !js_document_read(&body_table, b, json, true, why))
         return false;
+    if (b->reason.len > 0 && (release || b->without_letter))
+        return js_fail_text(why, JS_ERR_STREAM_GENERAL, "%s",
+                            "only a dead letter has a reason to choose it by");
     if ((b->stream.len > 0 && !is_name(b->stream)) || (b->domain.len > 0 && !is_name(b->domain)) ||
         b->start_seq > STORE_SEQUENCE_MAX)
         return js_fail(why, JS_ERR_BAD_REQUEST);
@@ -896,7 +904,7 @@ void consumer_redrive(struct consumer *c, const struct consumer_request *m, bool
     struct js_failure why;
     if (m->reply.len == 0 || c->settings.dead_letter.len == 0) /* the API replies for such a consumer */
         return;
-    if (!read_body(c, m->data, &body, &why)) {
+    if (!read_body(c, m->data, release, &body, &why)) {
         send_reply(c, m->reply, release, NULL, &why, false);
         js_document_free(&body_table, &body);
         return;
@@ -918,7 +926,7 @@ void consumer_redrive(struct consumer *c, const struct consumer_request *m, bool
     catch_up(c, now);
     if (r->at != c->redriven->next_seq)
         seqmap_free(&c->redriven->unseen);
-    bool begins = !release && r->at == 1 && body.end_seq == 0;
+    bool begins = !release && r->at == 1 && body.end_seq == 0 && body.reason.len == 0;
     if (begins)
         redriven_list_held(c);
     if (!codec_out_ok(&r->reply) || !codec_out_ok(&r->stream) || !codec_out_ok(&r->filter))

@@ -56,7 +56,7 @@ static int by_server_name(const void *a, const void *b)
                      json_get_text(*(const slice *)b, "server.name"));
 }
 
-struct cluster_replies cluster_gather(slice subject, slice body)
+struct cluster_replies cluster_try_gather(slice subject, slice body)
 {
     struct cluster_replies r = {cli_alloc(SERVERS_MAX * sizeof(slice)), 0};
     slice inbox = connection_inbox();
@@ -66,9 +66,15 @@ struct cluster_replies cluster_gather(slice subject, slice body)
          r.count < SERVERS_MAX && connection_await(inbox, &m, deadline) && m.status == 0;
          deadline = cli_now() + GATHER_PAUSE)
         r.items[r.count++] = m.payload;
+    qsort(r.items, r.count, sizeof *r.items, by_server_name);
+    return r;
+}
+
+struct cluster_replies cluster_gather(slice subject, slice body)
+{
+    const struct cluster_replies r = cluster_try_gather(subject, body);
     if (r.count == 0)
         cli_fail(CLI_NO_REPLY, "no server has answered %.*s", CLI_S(subject));
-    qsort(r.items, r.count, sizeof *r.items, by_server_name);
     return r;
 }
 

@@ -101,6 +101,10 @@ static const struct flag reset_flags[] = {
 
 static const struct flag redrive_flags[] = {
     {"key", FLAG_TEXT, "KEY", NULL, "only the dead letters of this key"},
+    {"reason", FLAG_TEXT, "TEXT", "reason",
+     "only those of max_deliver, terminated or expired, or with this text in their detail"},
+    {"start-seq", FLAG_NUMBER, "SEQUENCE", "start_seq", "only from this message of the dead-letter stream"},
+    {"end-seq", FLAG_NUMBER, "SEQUENCE", "end_seq", "only up to this one"},
     {"count max", FLAG_NUMBER, "N", NULL, "at most N dead letters"},
     {"from-stream", FLAG_TEXT, "NAME", "stream",
      "the dead-letter stream (the one that listens on the subject)"},
@@ -439,7 +443,7 @@ static void print_and_ack(const struct puller *puller, const struct nats_message
     if (!acks || (flag_number("ack", 1) == 0 && !flag_on("nak") && !flag_on("term")))
         return;
     slice ack = slice_str(flag_on("term") ? "+TERM" : flag_on("nak") ? "-NAK" : "+ACK");
-    if (!puller_ack(m, ack))
+    if (!puller_ack(m, SLICE_EMPTY, ack))
         cli_fail(CLI_NO_REPLY, "the ack was not confirmed, so the message may be delivered again");
 }
 
@@ -559,6 +563,11 @@ static void run_redrive(void)
     slice request = keyed_request(), reason = SLICE_EMPTY;
     if (most < 1)
         cli_fail(CLI_USAGE, "--count must be above 0");
+    /* The server reads 0 and an empty reason as "all". */
+    if (flag_number("start-seq", 1) < 1 || flag_number("end-seq", INT64_MAX) < flag_number("start-seq", 1))
+        cli_fail(CLI_USAGE, "--start-seq must be above 0, and --end-seq must not be below it");
+    if (flag_given("reason") && flag_text("reason")[0] == '\0')
+        cli_fail(CLI_USAGE, "--reason must not be empty");
     need_midge();
     for (bool more = true; more && redriven < most;) {
         slice reply =

@@ -1,6 +1,7 @@
 /* midge health: the check for containers, service managers and scripts. */
 #include "server/commands/cli/api.h"
 #include "base/url.h"
+#include "server/commands/cli/cluster.h"
 #include "server/commands/cli/commands.h"
 #include "server/commands/cli/dial_private.h"
 #include "server/commands/cli/json.h"
@@ -13,6 +14,7 @@
 
 enum { REPLY_MAX = 1 << 20, API_NOT_ENABLED = 10076, API_NOT_ENABLED_FOR_ACCOUNT = 10039 };
 #define RETRY_PAUSE (NS_PER_SECOND / 10)
+#define USER_INFO   "$SYS.REQ.USER.INFO"
 
 const struct flag health_flags[] = {
     {"wait", FLAG_DURATION, "DURATION", NULL, "keep trying for this long"},
@@ -64,18 +66,23 @@ static const char *check_monitoring(const char *url, bool is_last, enum cli_exit
                               CLI_S(why.len > 0 ? why : SLICE_LIT("the server's log says why"))));
 }
 
+static int64_t problems_deadline(void)
+{
+    const int64_t deadline = connection_deadline(), soon = cli_now() + 2 * NS_PER_SECOND;
+    return soon < deadline ? soon : deadline;
+}
+
 /* Returns the reply that lists the problems, or an empty slice. The user may lack the permission for the
  * request. */
 static slice request_problems(void)
 {
     struct nats_message m;
-    int64_t deadline = connection_deadline(), soon = cli_now() + 2 * NS_PER_SECOND;
+    const int64_t deadline = problems_deadline();
     if (!connection_is_logged_in())
         return SLICE_EMPTY;
     connection_expect_denial(true);
     /* A slow scan gets half of the time. The reply then has the problems of the scan before it. */
-    const slice subject = SLICE_LIT("$SYS.REQ.USER.INFO");
-    deadline = soon < deadline ? soon : deadline;
+    const slice subject = SLICE_LIT(USER_INFO);
     if (connection_request(subject, SLICE_EMPTY, SLICE_LIT(USER_INFO_SCAN), &m,
                            deadline - (deadline - cli_now()) / 2) &&
         m.status != 0)
@@ -85,13 +92,50 @@ static slice request_problems(void)
     return has_reply && m.status == 0 ? m.payload : SLICE_EMPTY;
 }
 
-/* Prints the problems to standard error, so that scripts can still compare the output with "ok". */
-static void print_problems(slice reply)
+/* Prints the problems to standard error, so that scripts can still compare the output with "ok". Leaves out
+ * those in the list `printed`, and returns the extended list. `where` follows each name. */
+static slice print_problems(slice reply, slice where, slice printed)
 {
-    for (struct json_walk w = json_walk_of(json_get(reply, "midge_problems")); json_next(&w);)
-        cli_note("%.*s %.*s: %.*s %.*s", CLI_S(json_get_text(w.value, "severity")),
-                 CLI_S(json_get_text(w.value, "name")), CLI_S(json_get_text(w.value, "text")),
+    for (struct json_walk w = json_walk_of(json_get(reply, "midge_problems")); json_next(&w);) {
+        const slice text = json_get(w.value, "text");
+        if (memmem(slice_ptr(printed), printed.len, slice_ptr(text), text.len) != NULL)
+            continue;
+        printed = json_push(printed, text);
+        cli_note("%.*s %.*s%.*s: %.*s %.*s", CLI_S(json_get_text(w.value, "severity")),
+                 CLI_S(json_get_text(w.value, "name")), CLI_S(where), CLI_S(json_get_text(w.value, "text")),
                  CLI_S(json_get_text(w.value, "advice")));
+    }
+    return printed;
+}
+
+/* Requests the problems of every other server, because only the leader of a stream or consumer finds most of
+ * them. The servers are those that reply to the account's STATZ request. */
+static void print_problems_of_peers(slice printed)
+{
+    const struct cluster_replies servers =
+        cluster_try_gather(SLICE_LIT("$SYS.REQ.ACCOUNT.PING.STATZ"), SLICE_LIT("{\"include_unused\":true}"));
+    if (servers.count == 0)
+        cli_note("warning: the other servers could not be listed, so their problems are not shown");
+    for (size_t i = 0; i < servers.count; i++) {
+        const slice id = json_get_text(servers.items[i], "server.id"),
+                    name = json_get_text(servers.items[i], "server.name");
+        struct nats_message m;
+        if (slice_eq(id, connection_info()->server_id))
+            continue;
+        if (connection_request(SLICE_LIT(USER_INFO), SLICE_EMPTY,
+                               cli_format(USER_INFO_OF_PEER "%.*s", CLI_S(id)), &m, problems_deadline()) &&
+            json_get(m.payload, "midge_problems").len > 0)
+            printed = print_problems(m.payload, cli_format(" on %.*s", CLI_S(name)), printed);
+        else
+            cli_note("warning: the server %.*s has not reported its problems", CLI_S(name));
+    }
+}
+
+static void print_problems_of_cluster(void)
+{
+    const slice reply = request_problems(), printed = print_problems(reply, SLICE_EMPTY, SLICE_EMPTY);
+    if (json_get(reply, "midge_problems").len > 0 && connection_info()->cluster.len > 0)
+        print_problems_of_peers(printed);
 }
 
 /* Checks the client port. Returns NULL if the server is healthy, and otherwise the reason. If the server
@@ -138,8 +182,11 @@ void run_health(void)
         bool is_last = cli_now() >= end;
         const char *why = http ? check_monitoring(url, is_last, &code, &reply) : check_client_port(&code);
         is_last = is_last || cli_now() >= end;
-        if (why != NULL ? is_last && code == CLI_FAILED : !flag_on("quiet"))
-            print_problems(http ? reply : request_problems());
+        const bool prints = why != NULL ? is_last && code == CLI_FAILED : !flag_on("quiet");
+        if (prints && http)
+            print_problems(reply, SLICE_EMPTY, SLICE_EMPTY);
+        else if (prints)
+            print_problems_of_cluster();
         if (why != NULL && is_last)
             cli_fail(code, "not healthy: %s", why);
         cli_scope_end(outer);

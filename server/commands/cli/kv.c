@@ -144,9 +144,17 @@ static slice try_put(slice headers, slice value)
         strcmp(settings_get()->api_prefix, "$JS.API") == 0 ? subject : api_subject(subject), headers, value);
 }
 
-static slice put(slice headers, slice value)
+/* Deletes the key by storing a marker, which needs room like a value. */
+static void put_marker(slice headers)
 {
-    return api_check(try_put(headers, value), bucket_label());
+    const slice reply = try_put(headers, SLICE_EMPTY), why = json_get_text(reply, "error.description");
+    if (slice_eq_str(why, "maximum bytes exceeded") || slice_eq_str(why, "maximum messages exceeded"))
+        cli_fail(
+            CLI_FAILED,
+            "%.*s is too full for the marker that deletes a key; raise its limit, or remove the key without "
+            "telling its watchers: midge stream purge KV_%s --subject '%.*s'",
+            CLI_S(bucket_label()), bucket_operand(), CLI_S(subject_of(operand(1), false)));
+    api_check(reply, bucket_label());
 }
 
 static void check_history(void)
@@ -389,7 +397,7 @@ static void run_purge(void)
 {
     subject_of(operand(1), false);
     question_confirm("delete key %s of bucket %s with its history", operand(1), operand(0));
-    put(SLICE_LIT("NATS/1.0\r\nKV-Operation: PURGE\r\nNats-Rollup: sub\r\n\r\n"), SLICE_EMPTY);
+    put_marker(SLICE_LIT("NATS/1.0\r\nKV-Operation: PURGE\r\nNats-Rollup: sub\r\n\r\n"));
     output_line("%s > %s was purged", operand(0), operand(1));
 }
 
@@ -520,7 +528,7 @@ static void run_del(void)
     }
     entry_of(0);
     question_confirm("delete key %s of bucket %s", operand(1), bucket_operand());
-    put(SLICE_LIT("NATS/1.0\r\nKV-Operation: DEL\r\n\r\n"), SLICE_EMPTY);
+    put_marker(SLICE_LIT("NATS/1.0\r\nKV-Operation: DEL\r\n\r\n"));
     output_line("%s > %s was deleted", bucket_operand(), operand(1));
 }
 

@@ -133,9 +133,9 @@ void puller_close(void)
     open_puller.pin[0] = '\0';
 }
 
-bool puller_ack(const struct nats_message *m, slice ack)
+bool puller_ack(const struct nats_message *m, slice headers, slice ack)
 {
     struct nats_message confirmation;
-    return connection_request(m->reply, SLICE_EMPTY, ack, &confirmation, connection_deadline()) &&
+    return connection_request(m->reply, headers, ack, &confirmation, connection_deadline()) &&
            confirmation.status == 0;
 }

@@ -34,6 +34,6 @@ void puller_undo_with(void (*undo)(void));
 /* Waits, unless a signal ends the process. */
 void puller_sleep(int64_t ns);
 /* Sends an ack of any kind. Returns whether the server has confirmed it. */
-bool puller_ack(const struct nats_message *, slice ack);
+bool puller_ack(const struct nats_message *, slice headers, slice ack);
 
 #endif

@@ -81,6 +81,7 @@ slice stream_update(slice title, slice info, slice after)
     if (flag_on("dry-run"))
         config_check_update(&streams, &changes, title);
     mistakes_of_stream(title, changes.before, changes.after);
+    mistakes_of_lost_subjects(title, changes.before, changes.after, NULL);
     if (flag_on("dry-run") || !question_is_skipped()) {
         struct risks risks = risks_of_stream(&changes, info);
         if (flag_on("dry-run")) {

@@ -9,7 +9,9 @@
 #include "server/commands/cli/message_json.h"
 #include "server/commands/cli/pulls.h"
 
+#include <ctype.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdlib.h>
@@ -21,6 +23,7 @@ enum {
     EXIT_GIVE_UP = 65,       /* EX_DATAERR of sysexits.h */
     VARIABLE_MAX = 64 << 10, /* bytes; the kernel refuses a variable of twice that size */
     ACK_ATTEMPTS = 5,
+    TAIL_MAX = 400, /* bytes of the program's error output that fit into a dead letter's detail */
 };
 #define POLL_MIN (NS_PER_SECOND / 2000)
 #define POLL_MAX (NS_PER_SECOND / 20)
@@ -41,6 +44,43 @@ static void kill_program(void)
 {
     if (running > 0)
         kill(-running, SIGKILL);
+}
+
+/* The programs' error output. It passes through a pipe, so that its end can go into a dead letter. All jobs
+ * share the pipe, because a process that a program has left behind may still write to it. */
+static struct {
+    int pipe[2];
+    char tail[TAIL_MAX];
+    size_t len;
+} errors;
+
+/* Copies what the pipe holds to this command's error output, and returns whether it held anything. */
+static bool pass_errors_on(void)
+{
+    char chunk[64 << 10];
+    const ssize_t got = read(errors.pipe[0], chunk, sizeof chunk);
+    if (got <= 0)
+        return false;
+    (void)fwrite(chunk, 1, (size_t)got, stderr); /* A job does not fail because nobody reads its log. */
+    const size_t added = (size_t)got < TAIL_MAX ? (size_t)got : TAIL_MAX;
+    const size_t kept = errors.len < TAIL_MAX - added ? errors.len : TAIL_MAX - added;
+    memmove(errors.tail, errors.tail + errors.len - kept, kept);
+    memcpy(errors.tail + kept, chunk + got - added, added);
+    errors.len = kept + added;
+    return true;
+}
+
+/* Returns the end of the job's error output as one line, which begins with a whole UTF-8 character. */
+static slice error_tail(void)
+{
+    size_t from = 0, to = errors.len;
+    for (size_t i = 0; i < to; i++)
+        errors.tail[i] = iscntrl((unsigned char)errors.tail[i]) ? (char)' ' : errors.tail[i];
+    while (from < to && (errors.tail[from] == ' ' || (errors.tail[from] & 0xc0) == 0x80))
+        from++;
+    while (from < to && errors.tail[to - 1] == ' ')
+        to--;
+    return slice_make(errors.tail + from, to - from);
 }
 
 static char *writable(slice text)
@@ -97,6 +137,7 @@ static int start_program(const struct nats_message *m, const struct codec_ack_re
         argv[i - 2] = writable(slice_str(operand(i)));
     path_check(posix_spawn_file_actions_init(&actions) == 0 && posix_spawnattr_init(&attributes) == 0 &&
                    posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO) == 0 &&
+                   posix_spawn_file_actions_adddup2(&actions, errors.pipe[1], STDERR_FILENO) == 0 &&
                    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP) == 0,
                "run", argv[0]);
     const int error = posix_spawnp(&running, argv[0], &actions, &attributes, argv, environment_for(m, place));
@@ -124,8 +165,10 @@ static int await_program(const struct nats_message *m, int64_t ack_wait)
     for (int64_t pause = POLL_MIN, reported = began;; pause = 2 * pause < POLL_MAX ? 2 * pause : POLL_MAX) {
         const pid_t ended = waitpid(running, &status, WNOHANG);
         path_check(ended >= 0, "wait for", operand(2));
+        const bool has_written = pass_errors_on(); /* One read empties the pipe. */
         if (ended > 0)
             break;
+        pause = has_written ? POLL_MIN : pause;
         struct arena *outer = cli_scope_begin();
         if (most > 0 && cli_now() - began > most)
             kill_program();
@@ -155,14 +198,21 @@ static void send_result(const struct nats_message *m, const struct codec_ack_rep
     const bool gives_up = WIFEXITED(status) && WEXITSTATUS(status) == EXIT_GIVE_UP;
     const slice why = WIFEXITED(status) ? cli_format("exit code %d", WEXITSTATUS(status))
                                         : cli_format("signal %d", WTERMSIG(status));
+    const slice tail = error_tail(),
+                reason = tail.len > 0 ? cli_format("%.*s: %.*s", CLI_S(why), CLI_S(tail)) : why;
     const slice ack = status == 0 ? SLICE_LIT("+ACK")
-                      : gives_up  ? cli_format("+TERM %.*s", CLI_S(why))
+                      : gives_up  ? cli_format("+TERM %.*s", CLI_S(reason))
                                   : nak_for(config, place->delivered);
+    const bool may_become_letter =
+        status != 0 && !gives_up &&
+        json_get_key(json_get(config, "metadata"), SLICE_LIT("midge.dead_letter")).len > 0;
+    const slice headers =
+        may_become_letter ? cli_format("NATS/1.0\r\nMidge-Reason: %.*s\r\n\r\n", CLI_S(reason)) : SLICE_EMPTY;
     int attempts = 1;
     if (status != 0)
         cli_note("message %llu %s in delivery %llu: %.*s", (unsigned long long)place->stream_seq,
                  gives_up ? "is given up" : "has failed", (unsigned long long)place->delivered, CLI_S(why));
-    for (; !puller_ack(m, ack); attempts++) {
+    for (; !puller_ack(m, headers, ack); attempts++) {
         if (attempts == ACK_ATTEMPTS) {
             cli_note("warning: the ack of message %llu was not confirmed, so it may be delivered again",
                      (unsigned long long)place->stream_seq);
@@ -179,11 +229,13 @@ static void run_job(const struct nats_message *m, slice config)
     codec_ack_reply_read(m->reply, &place);
     const int64_t planned = plain_backoff(config, place.delivered);
     puller_undo_with(kill_program);
+    pass_errors_on();
+    errors.len = 0;
     const int error = start_program(m, &place);
     if (error != 0) {
         running = 0;
-        (void)puller_ack(m,
-                         SLICE_LIT("-NAK {\"delay\":0}")); /* Without it, the ack wait returns the message. */
+        /* If the NAK is lost, the ack wait returns the message. */
+        (void)puller_ack(m, SLICE_EMPTY, SLICE_LIT("-NAK {\"delay\":0}"));
         errno = error;
         path_fail("run", operand(2));
     }
@@ -209,6 +261,8 @@ void run_work(void)
 {
     const int64_t count = flag_number("count", 0), idle = flag_number("idle", 0);
     check_program(operand(2));
+    path_check(pipe2(errors.pipe, O_CLOEXEC) == 0 && fcntl(errors.pipe[0], F_SETFL, O_NONBLOCK) == 0,
+               "create", "a pipe");
     struct puller puller = puller_open();
     if (!slice_eq_str(json_get_text(puller.config, "ack_policy"), "explicit") ||
         json_get(puller.config, "deliver_subject").len > 0)

@@ -1152,6 +1152,28 @@ static void long_jobs_and_abandoned_consumers_are_no_problem(void)
     end();
 }
 
+static void report_progress_for_two_minutes(void)
+{
+    for (int i = 0; i < 12; i++) {
+        NEED(rig_expect(&rig, 0, "$JS.ACK.S.c.1.1.1.1.1", "+WPI", ""));
+        wait_seconds(10);
+    }
+}
+
+static void progress_on_a_finished_job_is_no_use(void)
+{
+    begin(1);
+    NEED(create("\"storage\":\"file\"") && rig_publish(&rig, 0, 1, 2, 1, 20));
+    add_consumer(EXPLICIT);
+    NEED(rig_expect(&rig, 0, "$JS.API.CONSUMER.MSG.NEXT.S.c", "", "message-1-"));
+    report_progress_for_two_minutes();
+    CU_ASSERT_EQUAL(count_lines("Problem "), 0);
+    NEED(rig_expect(&rig, 0, "$JS.ACK.S.c.1.1.1.1.1", "+TERM", ""));
+    report_progress_for_two_minutes();
+    CU_ASSERT(consumer_info_has("consumer_unread"));
+    end();
+}
+
 static void a_rolling_restart_is_only_about_the_server_that_is_away(void)
 {
     begin(3);
@@ -1514,6 +1536,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(every_row_is_raised_and_cleared),
     UNIT_TEST(a_single_server_reports_a_consumer_that_it_cannot_recover),
     UNIT_TEST(long_jobs_and_abandoned_consumers_are_no_problem),
+    UNIT_TEST(progress_on_a_finished_job_is_no_use),
     UNIT_TEST(a_rolling_restart_is_only_about_the_server_that_is_away),
     UNIT_TEST(ephemeral_consumers_of_an_absent_server_are_no_problem),
     UNIT_TEST(a_second_attempt_with_progress_is_no_problem),

@@ -75,11 +75,23 @@ static void check_passed_jobs(slice title, slice info, slice filters)
     }
 }
 
+static slice dead_letter_subject(slice config)
+{
+    return json_get_text(json_get_key(json_get(config, "metadata"), SLICE_LIT("midge.dead_letter")), "");
+}
+
+/* Returns a pattern for the subjects that a dead-letter subject can give. */
+static slice dead_letter_pattern(slice subject)
+{
+    const char *text = cli_str(subject), *key = strstr(text, "{{key}}");
+    return key != NULL ? cli_format("%.*s>", (int)(key - text), text) : subject;
+}
+
 void mistakes_of_consumer(slice title, slice info, slice after, slice stream,
                           bool (*is_stored)(slice subject))
 {
     slice before = json_get(info, "config"), filters = subjects_filters_of(after),
-          dead = json_get_text(json_get_key(json_get(after, "metadata"), SLICE_LIT("midge.dead_letter")), "");
+          dead = dead_letter_subject(after);
     if (before.len == 0 ||
         !slice_eq(json_get_list(filters, ""), json_get_list(subjects_filters_of(before), ""))) {
         check_spelling(title, filters);
@@ -92,14 +104,58 @@ void mistakes_of_consumer(slice title, slice info, slice after, slice stream,
             cli_note("warning: %.*s: the filter %.*s matches none of the stream's subjects", CLI_S(title),
                      CLI_S(json_get_text(w.value, "")));
     }
-    if (dead.len == 0 ||
-        slice_eq(dead, json_get_text(
-                           json_get_key(json_get(before, "metadata"), SLICE_LIT("midge.dead_letter")), "")))
+    if (dead.len > 0 && !slice_eq(dead, dead_letter_subject(before)) && !is_stored(dead_letter_pattern(dead)))
+        cli_note("warning: %.*s: no stream of this account takes the dead-letter subject %.*s", CLI_S(title),
+                 CLI_S(dead));
+}
+
+/* Returns the items of a list request, as far as the user may send it. */
+static slice list_if_allowed(slice suffix, const char *member)
+{
+    struct json_list all = json_list_new();
+    for (size_t count = 0, added = 1; added > 0; count += added) {
+        const slice page = api_optional(api_subject(suffix), cli_format("{\"offset\":%zu}", count));
+        added = 0;
+        for (struct json_walk w = json_walk_of(json_get(page, member)); json_next(&w); added++)
+            json_list_add(&all, w.value);
+        if ((int64_t)(count + added) >= json_get_int(page, "total"))
+            break;
+    }
+    return json_list_end(&all);
+}
+
+static bool overlaps(slice pattern, slice subjects)
+{
+    return json_item_count(subjects_apart(json_push(SLICE_EMPTY, json_of_text(pattern)), subjects)) == 0;
+}
+
+void mistakes_of_lost_subjects(slice title, slice before, slice after, const struct mistakes_plan *plan)
+{
+    const slice kept = json_get(after, "subjects"),
+                lost = subjects_outside(json_get(before, "subjects"), kept);
+    if (json_item_count(lost) == 0 || api_is_go_server())
         return;
-    const char *text = cli_str(dead), *key = strstr(text, "{{key}}");
-    if (!is_stored(key != NULL ? cli_format("%.*s>", (int)(key - text), text) : dead))
-        cli_note("warning: %.*s: no stream of this account takes the dead-letter subject %s", CLI_S(title),
-                 text);
+    for (struct json_walk s = json_walk_of(list_if_allowed(SLICE_LIT("STREAM.LIST"), "streams"));
+         json_next(&s);) {
+        const slice stream = json_get_text(s.value, "config.name");
+        if (json_get_int(s.value, "state.consumer_count") == 0)
+            continue;
+        struct arena *outer = cli_scope_begin();
+        for (struct json_walk c =
+                 json_walk_of(list_if_allowed(cli_format("CONSUMER.LIST.%.*s", CLI_S(stream)), "consumers"));
+             json_next(&c);) {
+            const slice dead =
+                dead_letter_subject(plan != NULL ? plan->config_of(c.value) : json_get(c.value, "config"));
+            const slice pattern = dead_letter_pattern(dead);
+            if (dead.len > 0 && slice_eq(dead, dead_letter_subject(json_get(c.value, "config"))) &&
+                overlaps(pattern, lost) && !overlaps(pattern, kept) &&
+                (plan == NULL || !plan->is_stored(pattern)))
+                cli_note("warning: %.*s: no stream would take %.*s, the dead-letter subject of consumer %.*s "
+                         "> %.*s",
+                         CLI_S(title), CLI_S(dead), CLI_S(stream), CLI_S(json_get_text(c.value, "name")));
+        }
+        cli_scope_end(outer);
+    }
 }
 
 bool mistakes_server_stores(slice subject)

@@ -15,6 +15,15 @@ void mistakes_of_ack_wait(slice title, slice declared, slice after);
  * stream, or empty if it is unknown. `is_stored` returns whether a stream takes a subject. */
 void mistakes_of_consumer(slice title, slice info, slice after, slice stream,
                           bool (*is_stored)(slice subject));
+
+/* The other changes that are made together with that of a stream. */
+struct mistakes_plan {
+    bool (*is_stored)(slice subject);
+    slice (*config_of)(slice consumer_info); /* Returns the consumer's configuration after the changes. */
+};
+/* Warns of each consumer whose dead letters the stream takes now, and no stream would take afterwards.
+ * `plan` is NULL if nothing else changes. It lists all consumers that the user may. */
+void mistakes_of_lost_subjects(slice title, slice before, slice after, const struct mistakes_plan *plan);
 /* Queries the server whether a stream stores the subject. Returns true if the query fails. */
 bool mistakes_server_stores(slice subject);
 

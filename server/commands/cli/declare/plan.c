@@ -154,6 +154,16 @@ static bool is_stored_subject(slice subject)
     return is_planned_subject(subject) || (is_partial_view && mistakes_server_stores(subject));
 }
 
+static slice planned_consumer(slice info)
+{
+    const struct item *s = names_get(&streams, json_get_text(info, "stream_name"));
+    for (const struct item *c = s != NULL ? s->consumers : NULL; c != NULL; c = c->next) {
+        if (slice_eq_str(json_get_text(info, "name"), c->name))
+            return c->wanted;
+    }
+    return json_get(info, "config");
+}
+
 /* Warns of likely mistakes in the stream and its consumers. A new consumer beside an undeclared one often
  * means a renaming, which leaves the old one behind. */
 static void note_mistakes(const struct item *s)
@@ -162,6 +172,9 @@ static void note_mistakes(const struct item *s)
     if (item_is_changed(s))
         mistakes_of_stream(item_title(s), s->info.len > 0 ? s->changes.before : SLICE_EMPTY,
                            s->changes.after);
+    if (s->changes.count > 0 && s->info.len > 0)
+        mistakes_of_lost_subjects(item_title(s), s->changes.before, s->changes.after,
+                                  &(struct mistakes_plan){is_planned_subject, planned_consumer});
     note_absent_origins(s);
     for (const struct item *c = s->consumers; c != NULL; c = c->next) {
         created = c->info.len == 0 ? c : created;
