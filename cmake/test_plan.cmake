@@ -23,7 +23,10 @@ set(MIDGE_TSAN_TESTS
 
 # It runs these under AddressSanitizer and UndefinedBehaviorSanitizer, unless they are listed above or are simulations.
 set(MIDGE_ASAN_TESTS "test_.*" "fuzz_.*" "scenarios_(virtual|.*_asan)")
-set(MIDGE_NOT_ASAN_TESTS "test_growth" "fuzz_targets")
+# The last two lines name cases that play long histories, and repeat paths that shorter cases take under the sanitizer.
+set(MIDGE_NOT_ASAN_TESTS "test_growth" "fuzz_targets"
+    "test_(balance|can_serve|cluster_(founding|meeting|scaling)|faithful_copies|guarantees|handover|large_(stop|streams))"
+    "test_(lasting_state|mqtt_(backlogs|leaf_clusters|quotas)|narrow_links|raised_first_seq|store_owner|volumes)")
 
 # The full run also plays these under that sanitizer.
 set(MIDGE_ALSO_ASAN_TESTS "test_.*" "scenarios_.*_tsan")

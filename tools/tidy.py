@@ -4,8 +4,8 @@
 With --shallow, it leaves out the analyzer, which takes four fifths of the time.
 
 A file that passed before is left out as long as it, what it includes, its flags, the checks and the tool are the same:
-an empty file in the user's cache, named by a hash of all these, stands for each pass, in whatever checkout. Exit
-status 1: findings.
+an empty file in the user's cache, named by a hash of all these, stands for each pass, in whatever checkout. The cache
+also lists what each file includes, so that a pass is found without the preprocessor. Exit status 1: findings.
 """
 import concurrent.futures
 import functools
@@ -55,24 +55,38 @@ def rules(folder: str) -> bytes:
     return config + version + " ".join(ANALYZER).encode()
 
 
-def key(file: str, flags: list[str]) -> str:
-    """Names all that a verdict depends on; comments count, they may hold NOLINT."""
-    text = subprocess.run(["clang-22", "-E", "-C", *flags, file], check=True, stdout=subprocess.PIPE).stdout
-    return hashlib.sha256(b"\0".join([rules(os.path.dirname(file)), " ".join(flags).encode(), text])).hexdigest()
+def digest(*parts: bytes) -> str:
+    return hashlib.sha256(b"\0".join(parts)).hexdigest()
+
+
+@functools.cache
+def content(path: str) -> bytes:
+    """Names a file's text. Comments count, because they may hold NOLINT."""
+    return digest(pathlib.Path(path).read_bytes()).encode() if os.path.exists(path) else b"absent"
 
 
 def check(folder: str | None, file: str, flags: list[str]) -> str:
     """What clang-tidy finds in one file; empty when it passes. `folder` has its compile command, if there is one."""
-    mark = PASSED / key(file, flags)
-    if mark.exists():
-        mark.touch()
+    source = digest(rules(os.path.dirname(file)), " ".join([*flags, file]).encode(), content(file))
+    listing = PASSED / f"{source}.includes"
+
+    def mark(includes: list[str]) -> pathlib.Path:
+        return PASSED / digest(source.encode(), *(name.encode() + content(name) for name in includes))
+    if listing.exists() and (passed := mark(listing.read_text().split())).exists():
+        listing.touch()
+        passed.touch()
         return ""
-    command = ["-p", folder] if folder else ["--", *flags]
-    run = subprocess.run([TIDY, "--quiet", *ANALYZER, file, *command], text=True, capture_output=True)
-    if run.returncode == 0:
-        mark.touch()
-        return ""
-    return run.stdout or run.stderr
+    made = subprocess.run(["clang-22", "-M", *flags, file], check=True, text=True, stdout=subprocess.PIPE).stdout
+    includes = [word for word in made.split()[1:] if word != "\\"]
+    passed = mark(includes)
+    if not passed.exists():
+        command = ["-p", folder] if folder else ["--", *flags]
+        run = subprocess.run([TIDY, "--quiet", *ANALYZER, file, *command], text=True, capture_output=True)
+        if run.returncode != 0:
+            return run.stdout or run.stderr
+    listing.write_text("\n".join(includes))
+    passed.touch()
+    return ""
 
 
 def main() -> int:
