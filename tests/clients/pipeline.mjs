@@ -257,13 +257,21 @@ async function aFailedRedriveIsRepeatedOrReleased(a, disturb) {
     await a.stream({ name: 'EMPTY' });
     await failedJobs(a, 'TWICE', ['a'], { letters, queue: { sources: [{ name: 'EMPTY' }] } });
     await failedJobs(a, 'STUCK', ['a'], { letters, metadata: stopping });
+    await until('the redrive is refused', async () => /nothing was redriven/.test((await a.api('CONSUMER.REDRIVE.TWICE.w')).error.description));
+    await holds(a, 'TWICE', 0);
+    // This domain hides deny_delete, so a redrive fails only at the deletion.
+    const relay = a.nc.subscribe('$JS.relay.API.>', {
+        callback: (_, m) => void a.nc.request(m.subject.replace('.relay', ''), m.data).then(
+            (reply) => m.respond(reply.string().replace('"deny_delete":true', '"deny_delete":false')), () => m.respond('')),
+    });
     const fail = (Q) => until('the deletion is refused', async () =>
-        /could not delete/.test((await a.api(`CONSUMER.REDRIVE.${Q}.w`)).error.description));
+        /could not delete/.test((await a.api(`CONSUMER.REDRIVE.${Q}.w`, { domain: 'relay', stream: `${Q}_DEAD` })).error.description));
     await fail('TWICE');
     await disturb('TWICE', 'w');
     await fail('TWICE');
     await holds(a, 'TWICE', 1);
     await fail('STUCK');
+    relay.unsubscribe();
     assert.equal((await redrive(a, 'STUCK.w', {}, 'RELEASE')).done, 1);
 }
 

@@ -80,6 +80,7 @@ struct origin_name {
 };
 struct letters_config {
     struct origin_name mirror;
+    bool deny_delete; /* A sealed stream has it too. */
 };
 struct api_reply {
     void *memory;
@@ -115,6 +116,7 @@ static const struct codec_json_table origin_table =
     CODEC_JSON_TABLE("server.StreamSource", struct origin_name, origin_rows);
 static const struct codec_json_field config_rows[] = {
     FIELD_FIXED(struct letters_config, mirror, &origin_table),
+    FIELD(struct letters_config, deny_delete, CODEC_JSON_T_BOOL, KEEP),
 };
 static const struct codec_json_table config_table =
     CODEC_JSON_TABLE("server.StreamConfig", struct letters_config, config_rows);
@@ -722,6 +724,13 @@ static void on_stream_names(struct consumer *c, const struct codec_json_strings 
 static void on_stream_info(struct consumer *c, const struct api_reply *a, int64_t now)
 {
     struct redrive *r = c->redrive;
+    if (a->config.deny_delete) { /* Each redrive would run the same jobs again. */
+        struct js_failure f;
+        js_fail_text(&f, JS_ERR_STREAM_GENERAL,
+                     "the dead-letter stream lets nobody delete its messages, so nothing was redriven");
+        finish(c, &f, false, now);
+        return;
+    }
     r->body.end_seq = r->body.end_seq > 0 ? r->body.end_seq : a->state.last_seq;
     r->is_mirror = a->config.mirror.name.len > 0;
     get_letter(c, now);

@@ -788,9 +788,12 @@ static void an_ack_is_not_confirmed_while_its_dead_letter_cannot_be_deleted(void
 
 ON_BOTH(an_ack_is_confirmed_if_nobody_may_delete_its_dead_letter)
 {
+    const struct job job = take_redriven(1);
     stream("UPDATE", "D", ",'deny_delete':true");
-    answer(take_redriven(1), "+ACK");
+    answer(job, "+ACK");
     CU_ASSERT_EQUAL(count_of("D"), 1);
+    CU_ASSERT(says(REDRIVE, "", "so nothing was redriven"));
+    CU_ASSERT(says(C_INFO, "", "'num_ack_pending':0,"));
 }
 
 static const struct unit_test tests[] = {
