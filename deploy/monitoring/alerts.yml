@@ -541,7 +541,7 @@ groups:
         labels: {severity: warning, problem: consumer_unread}
         annotations:
           summary: "Consumer {{ $labels.stream_name }} > {{ or $labels.consumer_name `(and more)` }} has messages that no client reads."
-          description: "Start its workers, or bring back the mirror or source that it feeds. Pause or delete it only if nobody needs its messages. If it is read only now and then, give it the metadata `midge.silence: consumer_unread`."
+          description: "Start its workers, restart one that hangs, or bring back the mirror or source that it feeds. Pause or delete it only if nobody needs its messages. If it is read only now and then, give it the metadata `midge.silence: consumer_unread`."
 
       - alert: MidgeConsumerBehind
         expr: 'jetstream_consumer_oldest_waiting_seconds > 900 and deriv(jetstream_consumer_oldest_waiting_seconds[10m]) > 0 and deriv(jetstream_consumer_num_pending[10m]) > 0 and jetstream_consumer_last_delivery_seconds < 300'

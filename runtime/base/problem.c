@@ -999,9 +999,9 @@ const struct problem_row problem_table[PROBLEMS] = {
             .several = "have messages that no client reads",
             .condition = "Messages wait in a durable consumer, and no client has used it for a minute, nor "
                          "within `ack_wait` if it has unacknowledged messages.",
-            .advice = "Start its workers, or bring back the mirror or source that it feeds. Pause or delete "
-                      "it only if nobody needs its messages. If it is read only now and then, give it the "
-                      "metadata `midge.silence: consumer_unread`.",
+            .advice = "Start its workers, restart one that hangs, or bring back the mirror or source that it "
+                      "feeds. Pause or delete it only if nobody needs its messages. If it is read only now "
+                      "and then, give it the metadata `midge.silence: consumer_unread`.",
             .alert = "MidgeConsumerUnread",
             .alert_minutes = 15,
         },

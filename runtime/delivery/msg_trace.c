@@ -1,5 +1,7 @@
 #include "delivery/msg_trace.h"
 
+#include "account/mapping.h"
+#include "account/share.h"
 #include "base/time_text.h"
 #include "delivery/encoding.h"
 #include "delivery/event.h"
@@ -250,6 +252,10 @@ static void put_events(const struct msg_trace *t, struct codec_out *out)
     codec_json_put_string(&w, "subj", t->start.subject);
     put_if_not_empty(&w, "error", codec_out_slice(&t->fault));
     put_if_not_empty(&w, "midge_rule", codec_out_slice(&t->rule));
+    const struct share *share = account_share(t->start.account);
+    if (t->start.explains && t->start.hop.len == 0 && share != NULL && share->mappings != NULL &&
+        account_mappings_kind(share->mappings, t->start.subject) == MAPPING_RANDOM)
+        codec_json_put_bool(&w, "midge_random_mapping", true);
     if (t->start.is_anonymous)
         codec_json_put_bool(&w, "midge_anonymous", true);
     codec_json_object_end(&w);

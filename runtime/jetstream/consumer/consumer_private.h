@@ -137,7 +137,7 @@ struct workers {
     size_t count, cap;
     struct worker_run last; /* a copy of the last run */
     /* Maps the messages of all other deliveries to their workers, in `a`. For a delivery that was withheld,
-     * `b` is that of its pending entry. */
+     * `b` is that of its pending entry, and after workers_time_out it is the complement of that. */
     struct seqmap others;
     uint64_t withheld; /* a message that was withheld, and stays the same while that lasts; or 0 */
     char *deny_entry;  /* the entry that has withheld it, or NULL if that is not known */
@@ -603,6 +603,11 @@ void workers_write(struct codec_json_writer *, const struct consumer *, uint64_t
  * pull that it was offered to, or NULL. */
 void workers_withhold(struct consumer *, const struct store_msg *, const struct request *r);
 bool is_withheld(const struct consumer *, uint64_t seq);
+/* Notes that the backoff of a pending message follows the end of its ack wait, and not a NAK. */
+void workers_time_out(struct consumer *, uint64_t seq);
+/* Returns the oldest message whose ack wait has run out without any reply of its worker, and that was not
+ * delivered again since. Returns 0 if there is none among the oldest pending messages. */
+uint64_t oldest_timed_out(const struct consumer *);
 /* Returns the entry of the pull's deny list that covers the subject, or an empty slice. */
 slice deny_entry_of(const struct request *, slice subject);
 /* Forgets all deliveries. The workers of waiting pull requests stay valid. */

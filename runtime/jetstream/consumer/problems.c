@@ -177,6 +177,17 @@ static void find_missed(const struct consumer *c, int64_t now, struct finding ab
                    (unsigned long long)c->missed.count);
 }
 
+static void report_unread(const struct consumer *c, struct finding about, const struct finding_sink *sink)
+{
+    const unsigned long long waiting = num_pending(c) + seq_queue_count(&c->again), seq = oldest_timed_out(c);
+    if (seq == 0)
+        problem_report(sink, PROBLEM_CONSUMER_UNREAD, about, "messages that wait: %llu", waiting);
+    else
+        problem_report(sink, PROBLEM_CONSUMER_UNREAD, about,
+                       "messages that wait: %llu; the worker of message %llu hangs or has stopped", waiting,
+                       seq);
+}
+
 void consumer_find_problems(const struct consumer *c, int64_t now, struct finding about,
                             const struct finding_sink *sink)
 {
@@ -204,8 +215,7 @@ void consumer_find_problems(const struct consumer *c, int64_t now, struct findin
             (unsigned long long)num_pending(c) + seq_queue_count(&c->again),
             consumer_paused(c, now) ? "resume it" : "that stream is not connected");
     else if (is_unread(c, now))
-        problem_report(sink, PROBLEM_CONSUMER_UNREAD, about, "messages that wait: %llu",
-                       (unsigned long long)num_pending(c) + seq_queue_count(&c->again));
+        report_unread(c, about, sink);
     else if (!consumer_paused(c, now))
         find_late_acks(c, about, sink);
 }

@@ -226,8 +226,11 @@ void check_due(struct consumer *c, int64_t now)
             continue;
         const bool has_timed_out = c->settings.backoff.len > 0 && awaits_ack(c, due[i]) != NULL &&
                                    remark_on(c, REMARK_DELAYED, due[i]).a == 0;
+        const bool had_worker = has_timed_out && !is_withheld(c, due[i]);
         if (!has_timed_out || !back_off(c, due[i], now))
             retry(c, due[i], now);
+        else if (had_worker)
+            workers_time_out(c, due[i]);
     }
     first = due_heap_first(&c->due);
     if (first != NULL)

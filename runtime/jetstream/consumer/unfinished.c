@@ -227,6 +227,9 @@ static void put_page(struct codec_json_writer *w, const struct consumer *c, cons
     if (c->stream->domain.len > 0)
         put_ack_prefix(w, c, "domain_ack_prefix", true);
     workers_write(w, c, 0);
+    const uint64_t timed_out = oldest_timed_out(c);
+    if (timed_out != 0)
+        codec_json_put_uint(w, "timed_out_seq", timed_out);
     codec_json_key(w, SLICE_LIT("messages"));
     codec_json_array(w);
     for (unsigned examined = 0;

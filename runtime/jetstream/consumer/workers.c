@@ -12,7 +12,7 @@
 #include <midge/headers.h>
 #include <midge/subject.h>
 
-enum { SERVER_SHIFT = 56, SERVERS_MAX = 255, RUNS_MIN = 16, OTHERS_SPARE = 256 };
+enum { SERVER_SHIFT = 56, SERVERS_MAX = 255, RUNS_MIN = 16, OTHERS_SPARE = 256, EXAMINED_MAX = 16384 };
 #define CID_MASK ((UINT64_C(1) << SERVER_SHIFT) - 1)
 
 static uint64_t worker_of(struct workers *w, slice server, uint64_t cid)
@@ -155,6 +155,39 @@ static uint64_t find_worker(const struct consumer *c, uint64_t seq)
             high = mid;
     }
     return low > 0 ? w->runs[low - 1].worker : 0;
+}
+
+void workers_time_out(struct consumer *c, uint64_t seq)
+{
+    const struct seqmap_entry *pending = awaits_ack(c, seq);
+    if (pending == NULL)
+        return;
+    workers_add(c, seq, false, find_worker(c, seq));
+    seqmap_put(&c->workers.others, seq)->b = ~pending->b;
+}
+
+static bool has_timed_out(const struct consumer *c, uint64_t seq)
+{
+    const struct seqmap_entry *pending = awaits_ack(c, seq);
+    if (pending == NULL || is_withheld(c, seq) || remark_on(c, REMARK_QUEUED, seq).a != 0)
+        return false;
+    if (remark_on(c, REMARK_DELAYED, seq).a == 0)
+        return seq_queue_has(&c->again, seq);
+    const struct seqmap_entry *e = seqmap_get(&c->workers.others, seq);
+    return e != NULL && e->b == ~pending->b;
+}
+
+uint64_t oldest_timed_out(const struct consumer *c)
+{
+    const struct seqmap *pending = &state_of(c)->pending;
+    if (seq_queue_count(&c->again) == 0 && c->settings.backoff.len == 0)
+        return 0;
+    const struct seqmap_entry *e = seqmap_after(pending, 0);
+    for (int i = 0; e != NULL && i < EXAMINED_MAX; i++, e = seqmap_after(pending, e->key)) {
+        if (has_timed_out(c, e->key))
+            return e->key;
+    }
+    return 0;
 }
 
 static void put_worker(struct codec_json_writer *w, const struct consumer *c, slice key, uint64_t worker)

@@ -73,6 +73,22 @@ static void a_backoff_follows_naks_and_timeouts(void)
     }
 }
 
+static void the_list_names_the_message_without_any_reply(void)
+{
+    static const char *const naks[] = {"-NAK", "-NAK {\"delay\":200000000}", "-NAK {\"delay\":600000000000}"};
+    static const char *const configs[] = {
+        "\"ack_wait\":30000000000", "\"ack_wait\":30000000000,\"metadata\":{\"midge.backoff\":\"10m\"}"};
+    for (unsigned i = 0; i < 6; i++) {
+        begin(i == 5 ? 3 : 1, 2, configs[i / 3]);
+        NEED(takes_one() && takes_one() && replies(1, naks[i % 3], "MSG"));
+        CU_ASSERT(!lists("", "timed_out_seq"));
+        rig_run(&rig, 31 * RIG_SECOND);
+        CU_ASSERT(lists("", "\"timed_out_seq\":2,"));
+        CU_ASSERT(replies(2, "-NAK", "MSG") && !lists("", "timed_out_seq"));
+        rig_close(&rig);
+    }
+}
+
 static void a_backoff_outlasts_a_restart_and_an_election(void)
 {
     for (unsigned servers = 1; servers <= 3; servers += 2) {
@@ -127,6 +143,7 @@ static void the_states_of_keys_and_dead_letters_are_listed(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(a_backoff_follows_naks_and_timeouts),
+    UNIT_TEST(the_list_names_the_message_without_any_reply),
     UNIT_TEST(a_backoff_outlasts_a_restart_and_an_election),
     UNIT_TEST(a_consumer_without_the_setting_repeats_a_nak_at_once),
     UNIT_TEST(the_states_of_keys_and_dead_letters_are_listed),
