@@ -112,6 +112,7 @@ interface Job {
     state: 'with_worker' | 'due' | 'delayed' | 'exhausted' | 'awaits_key' | 'awaits_dead_letter' | 'held' | 'withheld';
     deliveries: number;
     since?: string;
+    until?: string;
     worker?: JobWorker;
 }
 
@@ -119,8 +120,9 @@ interface JobWorker {
     server: string;
     server_id_prefix?: string;
     cid: number;
-    /** The console adds the connection's name, or else its address, if the connection is open. */
+    /** The console adds the connection's name, or else its address, if its server knows the connection. */
     name?: string;
+    isClosed?: boolean;
 }
 
 interface ConsumerInfo {

@@ -16,6 +16,7 @@ if (chromium === undefined)
 
 export class Tab {
     errors = []; // uncaught exceptions of the page
+    questions = 0; // how often a page has asked before it was left; the tab always leaves
     #waiting = new Map();
     #lastId = 0;
     #session;
@@ -44,6 +45,10 @@ export class Tab {
     #receive({ id, method, params, result, error }) {
         if (method === 'Runtime.exceptionThrown')
             this.errors.push(params.exceptionDetails.exception?.description ?? params.exceptionDetails.text);
+        if (method === 'Page.javascriptDialogOpening' && params.type === 'beforeunload') {
+            this.questions++;
+            this.send('Page.handleJavaScriptDialog', { accept: true }).catch((failure) => this.errors.push(failure.message));
+        }
         const [done, fail] = this.#waiting.get(id) ?? [];
         this.#waiting.delete(id);
         if (error !== undefined)

@@ -167,6 +167,8 @@ async function run(session) {
     leaveView();
     nc.close();
     forgetPlaces();
+    // After Sign out, the address must not tell the next user a name or a search.
+    if (session.user !== undefined && nc.refusal === undefined) history.replaceState(null, '', location.pathname);
     offline.hidden = true;
     return nc.refusal;
 }

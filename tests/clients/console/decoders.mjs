@@ -144,7 +144,7 @@ await runAll({
                 [true, 'MÜLLER'], [true, 'a/b'], [true, '"total": 20'], [true, 'north'], [false, 'Meier'], [true, 'll', 'name'], [false, 'll', 'url'],
                 [true, '20.0', 'total', 'eq'], [false, '2', 'total', 'eq'], [true, '3', 'total', 'gt'], [false, '100', 'total', 'gt'], [false, '3', 'name', 'gt'],
                 [true, 'b', 'items.sku', 'eq'], [false, 'b', 'items[0].sku', 'eq'], [true, 'true', 'a.b', 'eq'], [false, 'x', 'missing', 'ne'],
-                [true, '', 'items'], [true, 'north 7', 'shop', 'eq'], [false, 'north', 'shop', 'eq']])
+                [true, '', 'items'], [true, 'North 7', 'shop', 'eq'], [false, 'north 7', 'shop', 'eq'], [false, 'North', 'shop', 'eq']])
                 assert.equal(await matcher({ search, field, compare })(message), expected, `${type}: ${field} ${compare} ${search}`);
         }
         assert.deepEqual(['application/protobuf', 'application/grpc+proto', 'text/plain; x=cbor'].map((type) => formatOf({ headers: [['Content-Type', type]] })),

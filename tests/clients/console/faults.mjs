@@ -5,12 +5,14 @@ import assert from 'node:assert/strict';
 import { api } from '../monitored.mjs';
 import { load, nats, runAll } from '../peer.mjs';
 import { expectWarnings, PLAINTEXT, PLAIN_ERASE, VIOLATION } from '../warnings.mjs';
+import buckets from './faults/buckets.mjs';
 import losses from './faults/losses.mjs';
 import races from './faults/races.mjs';
 import reports from './faults/reports.mjs';
 import searches from './faults/searches.mjs';
 import sending from './faults/sending.mjs';
 import tasks from './faults/tasks.mjs';
+import workers from './faults/workers.mjs';
 import { Link } from './link.mjs';
 import { startConsole } from './site.mjs';
 import { shell, withUser } from './user.mjs';
@@ -56,7 +58,7 @@ expectWarnings({
 await runAll({
     faults: withUser(async (user) => {
         const site = await openSite(), failed = [];
-        for (const [name, test] of Object.entries({ ...losses, ...races, ...reports, ...searches, ...sending, ...tasks }).filter(([title]) => only.test(title))) {
+        for (const [name, test] of Object.entries({ ...buckets, ...losses, ...races, ...reports, ...searches, ...sending, ...tasks, ...workers }).filter(([title]) => only.test(title))) {
             await user.visit(`${site.link.url}#publish`);
             await user.sees('Not subscribed');
             try {

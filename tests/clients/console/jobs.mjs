@@ -187,7 +187,7 @@ export async function deadLetters(user, site) {
     await user.sees(/jobs\.ada.*failed 2 times/, '.letters summary');
     await user.sees(MARKUP, '.letters');
     await user.expand('jobs.bob');
-    await user.sees(/A worker terminated it.*mailbox is full.*bob@example.com/s, '.opened');
+    await user.sees(/A worker or an operator terminated it.*mailbox is full.*bob@example.com/s, '.opened');
     await user.sees(/Stopped keys.*dee/);
     await user.inspect('dead-letters');
 

@@ -1,10 +1,12 @@
-// link.mjs: a proxy between the browser and the console, which a test can stall and cut.
+// link.mjs: a proxy between the browser and the console, which a test can slow down, stall and cut.
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 export class Link {
     #budget = Infinity;
     #isCut = false;
+    #rate = Infinity;
     #browsers = new Set();
 
     // `url` is the console's address, and the link's own is `link.url`.
@@ -23,14 +25,29 @@ export class Link {
         this.#browsers.add(browser.setNoDelay());
         for (const socket of [browser, server])
             socket.on('error', () => {}).on('close', () => [this.#browsers.delete(browser), browser.destroy(), server.end()]);
-        server.pipe(browser);
+        server.on('data', this.#carrier(browser));
+        const send = this.#carrier(server);
         browser.on('data', (bytes) => {
-            server.write(bytes);
+            send(bytes);
             if ((this.#budget -= bytes.length) <= 0) {
                 browser.pause();
                 this.onStall?.();
             }
         });
+    }
+
+    // Returns a function that passes bytes on in their order, each piece when the link has had the time to carry it.
+    #carrier(to) {
+        let queue;
+        return (bytes) => {
+            if (this.#rate === Infinity && queue === undefined)
+                return void to.write(bytes);
+            queue = Promise.resolve(queue).then(() => to.destroyed || sleep(1000 * bytes.length / this.#rate)).then(() => to.write(bytes));
+        };
+    }
+
+    throttle(bytesPerSecond) {
+        this.#rate = bytesPerSecond;
     }
 
     // Lets so many more bytes of the browser through. Resolves when they have passed.
@@ -46,7 +63,7 @@ export class Link {
     }
 
     mend() {
-        [this.#budget, this.#isCut] = [Infinity, false];
+        [this.#budget, this.#rate, this.#isCut] = [Infinity, Infinity, false];
         this.#browsers.forEach((browser) => browser.resume());
     }
 }

@@ -12,7 +12,7 @@ const VIEWS = [
     ['stream', { stream: 'BUSY', tab: 'consumers' }, 'slow', undefined, 'tbody .name'], ['stream', { stream: 'BUSY', tab: 'subjects' }, 'busy.x', undefined, 'td.n'],
     ['stream', { stream: 'BUSY', tab: 'settings' }, 'max_msgs', undefined, 'pre'], ['message', { stream: 'BUSY', seq: '1' }, 'flag99', undefined, 'pre'],
     ['consumers', {}, 'slow', undefined, 'tbody .name'], ['consumer', { stream: 'BUSY', consumer: 'slow' }, 'flag99', undefined, 'pre'],
-    ['dead-letters', {}, 'A worker terminated it', 'again', 'pre'], ['buckets', {}, 'busy', undefined, 'tbody .name'],
+    ['dead-letters', {}, 'A worker or an operator terminated it', 'again', 'pre'], ['buckets', {}, 'busy', undefined, 'tbody .name'],
     ['bucket', { bucket: 'busy' }, 'flags', undefined, 'tbody tr:last-child .preview'], ['bucket', { bucket: 'busy', tab: 'watch' }, 'flag99', 'flags', 'pre'],
     ['key', { bucket: 'busy', key: 'flags' }, 'flag99', undefined, 'pre'], ['stores', {}, 'files', undefined, 'tbody .name'],
     ['store', { bucket: 'files' }, 'page.html', undefined, 'tbody .name'], ['mqtt', {}, '"celsius": 21.5', 'plant/hall', 'pre'],

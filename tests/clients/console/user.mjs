@@ -59,6 +59,8 @@ export class User {
     // Loads the page anew, which forgets the login.
     async visit(url) {
         await this.tab.visit('about:blank');
+        // A page with unsaved text asks first, and is left only after the answer.
+        await soon('the empty page', async () => assert.equal(await this.tab.run(() => location.href), 'about:blank'));
         await this.tab.visit(url);
         await soon(url, async () => assert(await this.tab.run(() => location.href !== 'about:blank' && document.readyState === 'complete')));
     }

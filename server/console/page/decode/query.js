@@ -1,7 +1,7 @@
-// Decides whether a message matches what the user searches for. Texts are compared decoded, in any letter case, and in
-// any Unicode normalization.
+// Decides whether a message matches what the user searches for. Texts are compared decoded, in any Unicode
+// normalization, and in any letter case unless they must be equal.
 import { unescaped } from '../text/json.js';
-import { folded } from '../text/match.js';
+import { folded, plainForm } from '../text/match.js';
 import { decodePayload } from './payload.js';
 
 export const COMPARISONS = { '': 'contains', eq: 'is', ne: 'is not', gt: 'is above', lt: 'is below' };
@@ -29,13 +29,18 @@ function order(a, b, numeric) {
 /**
  * A string equals only the same text. One that holds a plain decimal, as a header or a price often does, is above or
  * below a number by its value.
- * @type {(value: string | Numeral, comparison: string | undefined, wanted: string) => boolean}
+ * @type {(value: string | Numeral, comparison: string | undefined, search: string) => boolean}
  */
-function holds(value, comparison, wanted) {
+function holds(value, comparison, search) {
     const isNumeral = value instanceof Numeral,
-        text = folded(isNumeral ? value.text : value);
-    if (comparison === 'eq' || comparison === 'ne')
-        return (order(text, wanted, isNumeral && NUMBER.test(wanted)) === 0) === (comparison === 'eq');
+        text = folded(isNumeral ? value.text : value),
+        wanted = folded(search);
+    if (comparison === 'eq' || comparison === 'ne') {
+        const isEqual = isNumeral
+            ? order(text, wanted, NUMBER.test(wanted)) === 0
+            : plainForm(value) === plainForm(search);
+        return isEqual === (comparison === 'eq');
+    }
     if (comparison !== 'gt' && comparison !== 'lt') return text.includes(wanted);
     const numeric = isNumeral || DECIMAL.test(text);
     return numeric === NUMBER.test(wanted) && order(text, wanted, numeric) === (comparison === 'gt' ? 1 : -1);
@@ -86,19 +91,41 @@ function valuesAt(json, path) {
 /** @type {(params: Params) => boolean} */
 export const isSearch = ({ search, field }) => Boolean(search || field);
 
+/** @typedef {Set<'number' | 'text' | 'case'>} Misses the kinds of the field's values that have not matched */
+
+/** @type {(params: Params, misses: Misses) => string | undefined} why a search has found nothing, if that is known */
+export function causeOfMiss({ search = '', field, compare }, misses) {
+    if (field && misses.size === 0) return `No searched message has a JSON field or a header named ${field}.`;
+    if (field && /^(["']).*\1$/.test(search)) return 'Write the value without its quotes.';
+    if (misses.has('case')) return 'A value differs only in its letter case.';
+    if (compare && misses.has('number') && !NUMBER.test(folded(search)))
+        return `${field} has numbers, and "${search}" is not a number.`;
+    return undefined;
+}
+
 /**
  * Returns the test of a message for the parameters `search`, `field`, `compare` and `format`. The test calls
- * `undecoded` for each payload that it cannot decode.
- * @type {(params: Params, undecoded?: () => void) => (message: Message) => boolean | Promise<boolean>}
+ * `undecoded` for each payload that it cannot decode, and fills `misses`.
+ * @type {(params: Params, undecoded?: () => void, misses?: Misses) => (message: Message) => boolean | Promise<boolean>}
  */
-export function matcher({ search = '', field = '', compare, format }, undecoded) {
+export function matcher({ search = '', field = '', compare, format }, undecoded, misses) {
     const wanted = folded(search),
         name = folded(field);
     const path = name.replace(/\[(\d+)\]/g, '.$1').replace(/^\$?\./, '');
     // The user may have copied the text from indented JSON.
     const forms = [...new Set([wanted, wanted.replaceAll('": ', '":')])];
     const has = (/** @type {string} */ text) => [folded(text)].some((all) => forms.some((form) => all.includes(form)));
-    const fits = (/** @type {string | Numeral} */ value) => holds(value, compare, wanted);
+    const fits = (/** @type {string | Numeral} */ value) => {
+        if (holds(value, compare, search)) return true;
+        misses?.add(
+            value instanceof Numeral || DECIMAL.test(value)
+                ? 'number'
+                : compare === 'eq' && folded(value) === wanted
+                  ? 'case'
+                  : 'text',
+        );
+        return false;
+    };
     /** @type {(message: Message) => boolean} */
     const inEnvelope = ({ subject, headers }) =>
         field

@@ -11,6 +11,19 @@ const IN_FLIGHT_BYTES = 4 << 20;
 const LANE_MESSAGES = 16;
 const WINDOW_BYTES = 32 << 20;
 
+/** What a transfer has in flight at first. */
+export const PACE_FIRST_BYTES = 128 << 10;
+
+/**
+ * Returns the bytes for the next round of a transfer. A round should take about a second, because the page's other
+ * requests wait behind it.
+ * @type {(bytes: number, began: number) => number}
+ */
+export function paced(bytes, began) {
+    const ms = performance.now() - began;
+    return Math.min(IN_FLIGHT_BYTES, Math.max(PACE_FIRST_BYTES, bytes * Math.min(2, 1000 / ms)));
+}
+
 /** @type {(a: bigint, b: bigint) => bigint} */
 const max = (a, b) => (a > b ? a : b);
 /** @type {(a: bigint, b: bigint) => bigint} */
@@ -56,18 +69,21 @@ async function readWindow(js, stream, filter, low, high, stride) {
  * missed at both of its sequences, so a reader of keys or records goes on with `catchUp`.
  * @param {JetStream} js
  * @param {StreamInfo} stream
- * @param {{ filter?: string, low?: bigint, high?: bigint, newestFirst?: boolean }} range
+ * @param {{ filter?: string, low?: bigint, high?: bigint, newestFirst?: boolean, chunk?: number }} range
+ *     With `chunk`, the messages have that size, and are read at the pace of the link.
  * @returns {Walk}
  */
-export async function* walk(js, stream, { filter = '>', low = 1n, high, newestFirst = false }) {
+export async function* walk(js, stream, { filter = '>', low = 1n, high, newestFirst = false, chunk }) {
     const { state } = stream;
     const end = filter === '>' ? BigInt(state.last_seq) : (await js.message(stream, { last_by_subj: filter }))?.seq;
     low = max(max(low, 1n), BigInt(state.first_seq));
     high = min(high ?? BigInt(state.last_seq), end ?? 0n);
     const all = Number(high - low + 1n);
-    let largest = 1 + state.bytes / Math.max(1, state.messages);
+    let largest = chunk ?? 1 + state.bytes / Math.max(1, state.messages),
+        room = chunk ? PACE_FIRST_BYTES : IN_FLIGHT_BYTES;
     for (let wanted = LANES_FIRST, stride = 1n; low <= high;) {
-        const lanes = Math.min(wanted, Math.ceil(IN_FLIGHT_BYTES / largest)),
+        const lanes = Math.min(wanted, Math.ceil(room / largest)),
+            began = performance.now(),
             span = BigInt(lanes) * stride - 1n;
         /** @type {bigint[]} */
         const [from, to] = newestFirst ? [max(low, high - span), high] : [low, min(high, low + span)];
@@ -84,6 +100,7 @@ export async function* walk(js, stream, { filter = '>', low = 1n, high, newestFi
             stride = max(1n, stride / 8n);
             continue;
         }
+        if (chunk && messages.length > 0) room = paced(room, began);
         if (newestFirst) high = from - 1n;
         else low = to + 1n;
         const perLane = messages.length / lanes;

@@ -39,6 +39,12 @@ export class ApiError extends Error {
 /** @type {(error: unknown, ...codes: number[]) => boolean} */
 export const hasCode = (error, ...codes) => error instanceof ApiError && codes.includes(error.code);
 
+/** @type {(error: unknown) => boolean} whether a stream has refused a message for lack of room */
+export const isFull = (error) => error instanceof ApiError && /^Maximum (bytes|messages) exceeded/.test(error.message);
+
+/** @type {(info: StreamInfo) => boolean} */
+export const isWritable = ({ config }) => !config.mirror && !config.sealed;
+
 /** @type {(name: string) => boolean} whether a stream or consumer can have this name */
 export const isName = (name) => /^[^ \t\r\n\f.*>/\\]+$/.test(name);
 

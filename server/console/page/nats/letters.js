@@ -12,14 +12,18 @@ const VERDICT_MS = 300000;
 const READ_MAX = 1000;
 const READ_BYTES = 8 << 20;
 
-/** @type {WeakMap<JetStream, Map<string, { version: string, value: any }>>} */
+/** @type {WeakMap<JetStream, Map<string, { version: string, value: Promise<any> }>>} */
 const caches = new WeakMap();
 
 /** @type {<T>(js: JetStream, key: string, version: string, read: () => Promise<T>) => Promise<T>} */
-async function cached(js, key, version, read) {
+function cached(js, key, version, read) {
     const cache = caches.get(js) ?? new Map();
     caches.set(js, cache);
-    if (cache.get(key)?.version !== version) cache.set(key, { version, value: await read() });
+    if (cache.get(key)?.version !== version) {
+        const value = read();
+        value.catch(() => cache.delete(key));
+        cache.set(key, { version, value });
+    }
     return cache.get(key).value;
 }
 

@@ -1,9 +1,9 @@
 // The object store, in the format of the NATS client libraries: chunks on $O.BUCKET.C.NUID, and a record on $O.BUCKET.M.NAME.
 import { concat, decode, encode, randomToken, toBase64Url } from '../text/bytes.js';
 import { parseObject, stringify } from '../text/json.js';
-import { catchUp, walk } from './browse.js';
+import { catchUp, PACE_FIRST_BYTES, paced, walk } from './browse.js';
 import { NoReplyError, PermissionError } from './connection.js';
-import { ApiError, ERRORS, hasCode, isPubAck, mapSome, token } from './jetstream.js';
+import { ApiError, ERRORS, hasCode, isFull, isPubAck, mapSome, token } from './jetstream.js';
 
 /** WebCrypto computes a digest only of bytes that are all in memory. */
 export const OBJECT_MAX = 512 << 20;
@@ -14,7 +14,7 @@ const CLEANUP_RETRY_MS = 1000;
 const LEFT_OVER_MS = 86400000;
 const CATCH_UP_ROUNDS = 256;
 
-/** @typedef {{ nuid: string, chunks: number, lastSeq: bigint }} Leftover */
+/** @typedef {{ nuid: string, chunks: number, lastSeq: bigint, isRecent: boolean }} Leftover A recent one may be running. */
 
 /** @type {(bytes: Bytes) => Promise<string>} */
 const digestOf = async (bytes) => `SHA-256=${toBase64Url(await crypto.subtle.digest('SHA-256', bytes))}`;
@@ -75,6 +75,16 @@ export class ObjectStore {
     }
 
     /**
+     * Like `find`, but returns an object whose name has another Unicode normalization if only that exists.
+     * @param {string} typed
+     */
+    async findAlike(typed) {
+        const names = [...new Set([typed, typed.normalize('NFC'), typed.normalize('NFD')])],
+            all = await Promise.all(names.map(async (name) => ({ name, ...(await this.find(name)) })));
+        return all.find(({ message }) => recordOf(message)) ?? all[0];
+    }
+
+    /**
      * Returns the last message on the subject of a record.
      * @param {string} subject
      */
@@ -117,7 +127,7 @@ export class ObjectStore {
         try {
             // A chunk that was sent again could be stored out of order, so these requests are never repeated.
             let stored = 0;
-            await mapSome(offsets, async (at) => {
+            const send = async (/** @type {number} */ at) => {
                 cancelled.throwIfAborted();
                 const reply = parseObject(
                     decode(
@@ -129,10 +139,14 @@ export class ObjectStore {
                         ).data,
                     ),
                 );
-                if (reply?.seq === undefined || reply.error !== undefined)
-                    throw new Error(`A chunk was refused: ${reply?.error?.description}`);
+                if (reply?.error !== undefined) throw new ApiError(reply.error);
                 onProgress(++stored / offsets.length);
-            });
+            };
+            for (let room = PACE_FIRST_BYTES; stored < offsets.length;) {
+                const began = performance.now();
+                await mapSome(offsets.slice(stored, stored + Math.ceil(room / chunk)), send);
+                room = paced(room, began);
+            }
             const { message } = await this.find(name);
             if (message?.seq !== earlier.message?.seq || message?.time !== earlier.message?.time)
                 throw new Error(CHANGED);
@@ -145,6 +159,11 @@ export class ObjectStore {
             if (recording && error instanceof NoReplyError) throw error;
             const cleanup = this.#purgeWhenConnected(record);
             if (nc.online) await cleanup;
+            if (isFull(error))
+                throw new Error(
+                    'The store is full, so the object was not stored. Interrupted uploads take room too: see Leftovers.',
+                    { cause: error },
+                );
             throw error instanceof NoReplyError ? new Error(`${error.message} The object was not stored.`) : error;
         }
         return this.#purge(replaced).then(
@@ -153,7 +172,7 @@ export class ObjectStore {
         );
     }
 
-    /** Returns the uploads that no record names, and whose newest chunk is a day old. */
+    /** Returns the uploads that no record names. */
     async leftovers() {
         const { js } = this.#context,
             prefix = `$O.${this.bucket}.C.`;
@@ -180,9 +199,8 @@ export class ObjectStore {
             );
         const found = await mapSome([...uploads], async ([subject, chunks]) => {
             const last = await js.message(info, { last_by_subj: subject });
-            return last && Date.parse(info.ts ?? '') - Date.parse(last.time) >= LEFT_OVER_MS
-                ? [{ nuid: subject.slice(prefix.length), chunks, lastSeq: last.seq }]
-                : [];
+            const isRecent = !(Date.parse(info.ts ?? '') - Date.parse(last?.time ?? '') >= LEFT_OVER_MS);
+            return last ? [{ nuid: subject.slice(prefix.length), chunks, lastSeq: last.seq, isRecent }] : [];
         });
         return found.flat();
     }
@@ -203,13 +221,15 @@ export class ObjectStore {
      * Returns the bytes of an object, after checking their digest.
      * @param {ObjectRecord} record
      * @param {(done: number) => void} onProgress
+     * @param {AbortSignal} cancelled
      */
-    async get(record, onProgress) {
+    async get(record, onProgress, cancelled) {
         const { js } = this.#context,
             info = await js.streamInfo(this.stream);
         const chunks = [];
         let size = 0;
-        for await (const { messages } of walk(js, info, { filter: this.#chunks(record) })) {
+        for await (const { messages } of walk(js, info, { filter: this.#chunks(record), chunk: CHUNK })) {
+            cancelled.throwIfAborted();
             for (const { data } of messages) {
                 if (size >= record.size) break;
                 chunks.push(data);

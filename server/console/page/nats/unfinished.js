@@ -11,6 +11,7 @@ const SUSPECTS_MAX = 100; // jobs in each state
 const WAITS_MAX = 50;
 const WAIT_MS = 50;
 const CONNECTIONS = '$SYS.REQ.ACCOUNT.PING.CONNZ';
+const OPEN_OR_CLOSED = 2;
 
 /** @type {Job['state'][]} the states in which a consumer waits for a worker's ack */
 export const AWAITED = ['with_worker', 'due', 'delayed', 'withheld'];
@@ -76,29 +77,31 @@ export async function mostDeliveredJob(context, c) {
         .sort((a, b) => b.deliveries - a.deliveries || Number(BigInt(a.stream_seq) - BigInt(b.stream_seq)))[0];
 }
 
-/** @type {(c: ConsumerInfo) => boolean} No worker has a pull waiting, and none has got or acknowledged a message for an ack wait. */
-export const isIdle = ({ config, paused, num_waiting: pulls, ts = '', delivered, ack_floor: floor }) =>
-    !config.deliver_subject &&
-    !paused &&
-    pulls === 0 &&
-    [delivered, floor].every(
-        ({ last_active: at }) => !at || Date.parse(ts) - Date.parse(at) >= Number(config.ack_wait) / 1e6,
-    );
+/** @type {(context: Context, consumer: Named) => Promise<Job | undefined>} the job that its leader names as hung */
+export async function hungJob(context, c) {
+    const { timed_out_seq: seq } = await pageOf(context, c, { limit: 1 });
+    return seq && jobAt(context, c, BigInt(seq));
+}
 
 /**
- * Returns a function that adds the name of its worker's connection to a job, if the user may list connections.
+ * Returns a function that adds the name and the state of its worker's connection to a job, if the user may list connections.
  * @type {(context: Context) => <T extends { worker?: JobWorker }>(job: T) => Promise<T>}
  */
 export function workerNames({ nc }) {
-    /** @type {Map<string, Promise<string | undefined>>} */
+    /** @type {Map<string, Promise<Partial<JobWorker> | undefined>>} */
     const names = new Map();
     /** @param {JobWorker} worker A server that has restarted gives the same IDs to other connections. */
     const find = async ({ server, server_id_prefix: prefix = '', cid }) => {
-        const open = (await nc.gather(CONNECTIONS, encode(stringify({ cid }))))
+        const reply = (await nc.gather(CONNECTIONS, encode(stringify({ cid, state: OPEN_OR_CLOSED }))))
             .map(({ data }) => parseObject(decode(data)))
-            .find((reply) => reply?.server?.name === server && reply.server.id.startsWith(prefix))?.data
-            ?.connections?.[0];
-        return open && (open.name || `${open.ip}:${open.port}`);
+            .find((some) => some?.server?.name === server);
+        const found = reply?.server.id.startsWith(prefix) ? reply.data?.connections?.[0] : undefined;
+        return (
+            reply?.data && {
+                name: found && (found.name || `${found.ip}:${found.port}`),
+                isClosed: !found || 'stop' in found,
+            }
+        );
     };
     return async (job) => {
         const { worker } = job;
@@ -109,7 +112,7 @@ export function workerNames({ nc }) {
                 key,
                 find(worker).catch(() => undefined),
             );
-        return { ...job, worker: { ...worker, name: await names.get(key) } };
+        return { ...job, worker: { ...worker, ...(await names.get(key)) } };
     };
 }
 
@@ -128,11 +131,9 @@ export function oldestJobs(context, choose = awaitedJob) {
     const versionOf = (c) => `${c.created} ${c.ack_floor.last_active} ${c.delivered.consumer_seq} ${c.num_ack_pending}`;
     /** @type {(c: ConsumerInfo) => boolean} */
     const isKnown = (c) => known.get(keyOf(c))?.version === versionOf(c);
-    /** @type {(c: ConsumerInfo) => boolean} The end of an ack wait changes no number of the consumer. */
-    const mayBeDue = (c) => isIdle(c) && known.get(keyOf(c))?.job?.state === 'with_worker';
     return async (consumers) => {
         const due = consumers
-            .filter((c) => c.num_ack_pending > 0 && (!isKnown(c) || mayBeDue(c)))
+            .filter((c) => c.num_ack_pending > 0 && !isKnown(c))
             .sort((a, b) => (known.get(keyOf(a))?.turn ?? 0) - (known.get(keyOf(b))?.turn ?? 0));
         turn++;
         await mapSome(due.slice(0, READS_MAX), async (c) => {

@@ -6,8 +6,15 @@ export const plainForm = (text) => text.normalize('NFKC');
 /** @type {(text: string) => string} */
 export const folded = (text) => plainForm(text).toLowerCase();
 
-/** @type {(text: string, search?: string) => boolean} Spaces around the search do not count. */
-export const contains = (text, search = '') => folded(text).includes(folded(search).trim());
+/** @param {string} name Returns it as a page shows it: without invisible characters, and with single spaces. */
+export const asShown = (name) =>
+    plainForm(name)
+        .replace(/\p{Default_Ignorable_Code_Point}/gu, '')
+        .replace(/\s+/g, ' ')
+        .trim();
+
+/** @type {(text: string, search?: string) => boolean} */
+export const contains = (text, search = '') => asShown(text).toLowerCase().includes(asShown(search).toLowerCase());
 
 /** @type {(topic: string, filter: string) => boolean} whether an MQTT topic filter matches the topic */
 export function matchesTopic(topic, filter) {

@@ -4,7 +4,7 @@
 // 2. It runs the action once, however often the user presses, and passes a cancellation on.
 // 3. It reports the outcome that the action has observed, or that the outcome is unknown.
 import { NoReplyError } from '../nats/connection.js';
-import { plainForm } from '../text/match.js';
+import { asShown } from '../text/match.js';
 import { h, keep, show } from './dom.js';
 import { explain, refresh } from './panel.js';
 import { drafts } from './place.js';
@@ -48,7 +48,12 @@ const GROWTH = 2;
  */
 
 let runningActions = 0;
-addEventListener('beforeunload', (event) => runningActions > 0 && event.preventDefault());
+/** @type {Set<string | HTMLElement>} the drafts, and the forms without one, whose text was not sent */
+const unsent = new Set();
+addEventListener('beforeunload', (event) => {
+    if (runningActions > 0 || [...unsent].some((text) => typeof text !== 'string' || drafts.has(text)))
+        event.preventDefault();
+});
 
 /** @type {(loss: Loss | undefined, confirmed: Loss | undefined, factor: number) => boolean} */
 const exceeds = (loss, confirmed, factor) =>
@@ -77,7 +82,7 @@ function confirmation() {
             byName.hidden = name === undefined;
             byTick.hidden = consent === undefined;
             return (
-                (name === undefined || plainForm(typed.value).trim() === plainForm(name).trim()) &&
+                (name === undefined || asShown(typed.value) === asShown(name)) &&
                 (consent === undefined || tick.checked)
             );
         },
@@ -163,8 +168,10 @@ export function actionForm(
             const grows = hasGrown(shown?.destroys, confirmed);
             factor = grows ? GROWTH : 1;
             throw new Error(
-                'Nothing was changed yet, because this would destroy more than you have confirmed. Read the warning, and confirm it.' +
-                    (grows ? ' The amount is growing, so that confirmation covers up to twice as much.' : ''),
+                grows
+                    ? 'Nothing was changed yet, because this would destroy more than you have confirmed. Read the warning, and confirm it. ' +
+                          'The amount is growing, so that confirmation covers up to twice as much.'
+                    : 'Nothing was changed yet. Read the warning, and confirm it.',
             );
         }
         const onProgress = (/** @type {number} */ done) => void Object.assign(progress, { hidden: false, value: done });
@@ -191,6 +198,7 @@ export function actionForm(
             const report = await carryOut();
             toast(cancelled.aborted ? `It was too late to cancel. ${report}` : report);
             doneAt = performance.now();
+            unsent.delete(draft ?? form);
             onDone?.();
         } catch (error) {
             show(problem, explain(error));
@@ -209,6 +217,7 @@ export function actionForm(
             [doneAt, factor] = [-Infinity, 1];
             show(problem);
             if (draft) drafts.set(draft, new Map(draftControls(form).map(({ name, value }) => [name, value])));
+            if (target instanceof HTMLTextAreaElement) unsent.add(draft ?? form);
             if (counts) countSoon(LOOK_MS);
         }
         update(false);
@@ -248,6 +257,7 @@ export function actionForm(
         event.stopPropagation();
     };
     form.addEventListener('click', ignoreSecondClick, { capture: true });
+    cancelled.addEventListener('abort', () => unsent.delete(form));
     for (const control of draftControls(form))
         control.value = drafts.get(draft ?? '')?.get(control.name) ?? control.value;
     update(false);

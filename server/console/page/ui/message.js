@@ -26,6 +26,12 @@ function marked(text, search) {
     return at < 0 ? text : [text.slice(0, at), h('mark', '', text.slice(at, end)), text.slice(end)];
 }
 
+/** @type {(message: Payload) => string | undefined} */
+const omission = ({ headers }) =>
+    headers?.some(([key]) => key === 'Midge-Dead-Letter-Omitted')
+        ? 'The body was too large for the dead letter.'
+        : undefined;
+
 /** @type {WeakMap<Bytes, HTMLElement>} the previews of compressed payloads, which are filled later */
 const previews = new WeakMap();
 
@@ -37,7 +43,7 @@ const previews = new WeakMap();
 export function preview(message, { format = formatOf(message), search } = {}) {
     const { data } = message,
         isPlain = !format && !search && compressionOf(message) === undefined;
-    if (data.length === 0) return h('span', 'preview soft', 'empty');
+    if (data.length === 0) return h('span', 'preview soft', omission(message) ?? 'empty');
     const element = previews.get(data) ?? h('span', 'preview');
     /** @param {import('../decode/payload.js').Decoded} decoded */
     const fill = ({ text, error }) => {
@@ -96,7 +102,7 @@ export function payload(message, fileName, { title, format: chosen, search } = {
     const { data: stored } = message,
         compression = compressionOf(message),
         box = keep(h('div', 'payload'));
-    if (stored.length === 0) return h('div', 'soft', 'The payload is empty.');
+    if (stored.length === 0) return h('div', 'soft', omission(message) ?? 'The payload is empty.');
     /** @type {Bytes | undefined} */
     let expanded;
     /** @type {Child} */

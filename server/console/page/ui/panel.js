@@ -27,15 +27,21 @@ export function explain(error) {
             h('code', '', error.subject),
             '.',
         );
-    if (error instanceof NoRespondersError && /\$JS\./.test(error.message))
+    if (error instanceof NoRespondersError && /\$JS\./.test(error.message)) {
+        const [, domain] = /\$JS\.([^.]+)\.API\./.exec(error.message) ?? [];
         return notice(
             'note',
             h('b', '', 'JetStream does not reply. '),
-            'Start the server with ',
-            h('code', '', '-js'),
-            ' if it is off. ',
+            domain
+                ? [
+                      'Check that the domain ',
+                      h('code', '', domain),
+                      ' exists and is connected, or sign in with another. ',
+                  ]
+                : ['Start the server with ', h('code', '', '-js'), ' if it is off. '],
             error.message,
         );
+    }
     return notice('error', error instanceof Error ? error.message : `${error}`);
 }
 

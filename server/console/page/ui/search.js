@@ -14,6 +14,9 @@ const REST = 4;
 /** @type {(info: StreamInfo) => string} */
 const versionOf = ({ created, state }) => `${created} ${state.last_seq} ${state.messages}`;
 
+/** @type {(info: StreamInfo) => bigint} how many messages the stream has removed */
+export const removedFrom = ({ state }) => BigInt(state.last_seq) - BigInt(state.messages);
+
 /**
  * Returns the `load` of a panel. A new query shows its matches as they come. After a change of the stream the search is
  * repeated out of sight, and replaces the old one when it has ended. Back returns to what it had found.
@@ -26,10 +29,12 @@ const versionOf = ({ created, state }) => `${created} ${state.last_seq} ${state.
  * @param {() => string} how.query changes when the user asks for something else
  * @param {(info: StreamInfo) => Promise<Result>} how.begin
  * @param {(search: Search<T>) => boolean} [how.holds] While it is true, the search is not repeated, and only deletions are shown.
- * @returns {(forced: boolean) => Promise<Omit<Result, 'search'> & { search: ReturnType<Result['search']['snapshot']>, info: StreamInfo, latest: StreamInfo, isOld: boolean }>}
+ * @param {() => boolean} [how.isRead] While it is true, only a forced load shows deletions.
+ * @returns {(forced: boolean) => Promise<Omit<Result, 'search'> & { search: ReturnType<Result['search']['snapshot']>, info: StreamInfo, latest: StreamInfo, removed: bigint }>}
+ *     `removed` is the result of removedFrom when the matches were last checked.
  */
-export function searchLoader({ js, signal }, stream, { name = '', query, begin, holds }) {
-    /** @typedef {Result & { info: StreamInfo, query: string, ended: Promise<unknown> }} Run */
+export function searchLoader({ js, signal }, stream, { name = '', query, begin, holds, isRead }) {
+    /** @typedef {Result & { info: StreamInfo, query: string, ended: Promise<unknown>, removed: bigint }} Run */
     /** @type {{ shown?: Run, next?: Run, interrupted?: boolean, restsUntil: number }} */
     const state = remembered(`search ${stream} ${name}`, () => ({ restsUntil: 0 }));
     if (state.interrupted) state.shown?.search.run(signal);
@@ -41,7 +46,7 @@ export function searchLoader({ js, signal }, stream, { name = '', query, begin, 
         const asked = query(),
             result = await begin(info);
         const ended = result.search.run(signal).then(() => (state.restsUntil = Date.now() + REST * result.search.ms));
-        return { ...result, info, query: asked, ended };
+        return { ...result, info, query: asked, ended, removed: removedFrom(info) };
     };
     /** @type {(run: Run) => Promise<unknown>} */
     const briefly = ({ ended }) => Promise.race([ended, new Promise((done) => setTimeout(done, FIRST_WAIT_MS))]);
@@ -58,7 +63,8 @@ export function searchLoader({ js, signal }, stream, { name = '', query, begin, 
             if (holds?.(shown.search)) {
                 const { search } = shown,
                     before = search.found;
-                const now = forced
+                const checks = forced || (shown.removed !== removedFrom(latest) && !isRead?.());
+                const now = checks
                     ? await js.nextMessages(
                           latest,
                           '>',
@@ -66,6 +72,7 @@ export function searchLoader({ js, signal }, stream, { name = '', query, begin, 
                       )
                     : before;
                 search.found = before.filter(({ seq }, i) => now[i]?.seq === seq);
+                if (checks) shown.removed = removedFrom(latest);
             } else {
                 if (state.next === undefined && (forced || Date.now() >= state.restsUntil))
                     state.next = await start(latest);
@@ -75,7 +82,7 @@ export function searchLoader({ js, signal }, stream, { name = '', query, begin, 
         }
         if (shown.search.error !== undefined) throw shown.search.error;
         const search = /** @type {ReturnType<Result['search']['snapshot']>} */ (shown.search.snapshot());
-        return { ...shown, search, latest, isOld: versionOf(shown.info) !== versionOf(latest) };
+        return { ...shown, search, latest };
     };
     // A refresh that overtakes another would start a second search.
     /** @type {Promise<unknown>} */

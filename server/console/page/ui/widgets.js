@@ -183,7 +183,7 @@ export const tabs = (label, list) =>
 export function toast(text, kind = 'good') {
     const box = document.getElementById('toasts'),
         item = h('div', `notice ${kind}`, text);
-    box?.replaceChildren(item);
+    box?.replaceChildren(...box.querySelectorAll('.lasting'), item);
     setTimeout(() => item.remove(), kind === 'good' ? 5000 : 15000);
 }
 

@@ -1,6 +1,7 @@
 // Key-value buckets: their keys, a key's history, and live changes.
 import { page, walk } from '../nats/browse.js';
-import { ERRORS, hasCode, token } from '../nats/jetstream.js';
+import { NoReplyError } from '../nats/connection.js';
+import { ERRORS, hasCode, isFull, isWritable, token } from '../nats/jetstream.js';
 import { header } from '../nats/protocol.js';
 import { asText, encode } from '../text/bytes.js';
 import { jsonError } from '../text/json.js';
@@ -40,7 +41,8 @@ import { noMatch, valuesLoader, valuesPager, valuesProgress, valuesTable } from 
 const HISTORY_MAX = 64;
 const CHANGED = 'This key has changed meanwhile, so nothing was done. Look at its value first.';
 const KEY = /^[\w/=-]+(\.[\w/=-]+)*$/;
-const PATTERN = /^(([\w/=-]+|\*)\.)*([\w/=-]+|\*|>)$/;
+/** Some clients write keys with other letters. */
+const PATTERN = /^(([^\s.*>]+|\*)\.)*([^\s.*>]+|\*|>)$/;
 
 /** @type {(message: Message) => string} */
 const keyOf = ({ subject }) => subject.split('.').slice(2).join('.');
@@ -81,7 +83,7 @@ const conflictText = (theirs) =>
         ? 'This key has expired meanwhile, or was removed from its stream. Saving creates it again.'
         : removal(theirs)
           ? `This key was ${removal(theirs)} meanwhile. Saving creates it again.`
-          : 'Another client has changed this key meanwhile. Saving replaces the value that is shown above.';
+          : 'Another client has changed this key meanwhile. Saving replaces the other value that is shown.';
 
 /**
  * Opens the editor of a key, which replaces only a value that the user has seen.
@@ -95,16 +97,27 @@ function editKey({ js }, info, { key: given, seen, from, ttl }) {
         kept = ownHeaders(from),
         text = from ? asText(from.data) : '',
         keyField = input('key', given, 'shop.currency'),
-        value = textarea('value', text ?? '', 10);
+        value = textarea('value', text ?? '', 10),
+        base = h('input', { type: 'hidden', name: 'base', value: identity(seen) }); // A draft keeps the revision it began at.
     const wasJson = text !== undefined && /^\s*[[{]/.test(text) && jsonError(text) === undefined;
-    const theirValue = drawnOnce((m) => [h('b', '', `The value of revision ${m.seq}`), payload(m, keyOf(m))]);
+    const theirValue = drawnOnce((m) => [h('b', 'theirs', `The value of revision ${m.seq}`), payload(m, keyOf(m))]);
     /** @type {StoredMessage | undefined} the key's last revision, as of the last look */
     let last = seen;
+    /** @type {Bytes | undefined} the value of the last save whose reply was lost */
+    let sent;
+    /** @type {(data?: Bytes) => boolean} */
+    const isStored = (data) =>
+        last !== undefined &&
+        !removal(last) &&
+        last.data.length === data?.length &&
+        last.data.every((byte, i) => byte === data[i]) &&
+        JSON.stringify(ownHeaders(last)) === JSON.stringify(kept);
     keyField.disabled = given !== undefined;
     ask(given === undefined ? `New key in ${bucket}` : `Edit ${given}`, {
         verb: 'Save',
-        draft: `key ${bucket} ${given} ${identity(from)}`,
+        draft: `key ${bucket} ${given} ${identity(from) === identity(seen) ? 'last' : identity(from)}`,
         body: [
+            base,
             field('Key', keyField),
             from && text === undefined
                 ? payload(from, keyOf(from))
@@ -113,7 +126,7 @@ function editKey({ js }, info, { key: given, seen, from, ttl }) {
         ],
         async look() {
             last = await lastOf(js, bucket, given ?? keyField.value.trim());
-            if (given === undefined && last && !removal(last))
+            if (given === undefined && last && !removal(last) && !isStored(sent))
                 throw new Error(`The key ${keyOf(last)} exists already.`);
         },
         plan() {
@@ -125,18 +138,15 @@ function editKey({ js }, info, { key: given, seen, from, ttl }) {
             if (given === undefined && !KEY.test(key))
                 throw new Error('A key consists of letters, digits and - _ / =, with single dots between its parts.');
             const broken = wasJson ? jsonError(typed) : undefined,
-                hasChanged = given !== undefined && identity(last) !== identity(seen),
-                theirs = hasChanged && last && !removal(last) ? last : undefined;
-            // That is so after a save whose reply was lost.
-            const isSaved =
-                theirs?.data.length === data.length &&
-                theirs.data.every((byte, i) => byte === data[i]) &&
-                JSON.stringify(ownHeaders(theirs)) === JSON.stringify(kept);
+                hasChanged = identity(last) !== base.value,
+                isSaved = hasChanged && isStored(data),
+                isConflict = given !== undefined && hasChanged && !isSaved && !isStored(sent),
+                theirs = isConflict && last && !removal(last) ? last : undefined;
             /** @type {Fields} */
             const headers = [...kept, ['Nats-Expected-Last-Subject-Sequence', `${expected}`]];
             if (ttl) headers.push(['Nats-TTL', ttl]);
             const warnings = [
-                hasChanged && !isSaved && conflictText(last),
+                isConflict && conflictText(last),
                 broken && `This is no longer valid JSON. ${broken}`,
             ].filter(Boolean);
             return {
@@ -163,7 +173,10 @@ function editKey({ js }, info, { key: given, seen, from, ttl }) {
                             ),
                 async run() {
                     if (isSaved) return `${key} has this value already, as revision ${expected}`;
-                    const { seq } = await js.store(subject, data, headers).catch(explainConflict);
+                    const { seq } = await js.store(subject, data, headers).catch((error) => {
+                        if (error instanceof NoReplyError) sent = data;
+                        return explainConflict(error);
+                    });
                     return `${key} was saved as revision ${seq}`;
                 },
             };
@@ -203,7 +216,12 @@ function removeKey({ js }, bucket, last, operation) {
                         encode(''),
                         purges ? [...headers, ['Nats-Rollup', 'sub']] : headers,
                     )
-                    .catch(explainConflict);
+                    .catch((error) => {
+                        if (!isFull(error)) explainConflict(error);
+                        throw new Error(
+                            `The bucket is full, and a deletion needs room for its marker. Raise the maximum size under Settings, or purge the subject ${last.subject} there, which tells no watcher.`,
+                        );
+                    });
                 go(address('bucket', { bucket }));
                 return `${key} was ${purges ? 'purged' : 'deleted'}`;
             },
@@ -267,7 +285,7 @@ export const bucketsView = (context) =>
 function keysTab(context, bucket) {
     const { params } = context,
         search = () => params.search?.trim() ?? '';
-    const isPattern = () => PATTERN.test(search()) && !KEY.test(search());
+    const isPattern = () => PATTERN.test(search()) && /[*>]/.test(search());
     const load = valuesLoader(context, `KV_${bucket}`, {
         filter: (info) => (isPattern() ? prefixOf(info) + search() : '>'),
         exactly: (info) => (KEY.test(search()) ? prefixOf(info) + search() : undefined),
@@ -299,7 +317,8 @@ function keysTab(context, bucket) {
                       : empty(
                             'No keys yet',
                             'Keys that your programs put into this bucket will appear here.',
-                            mayWrite(context, bucket) &&
+                            isWritable(found.info) &&
+                                mayWrite(context, bucket) &&
                                 button('Create the first key', () => editKey(context, found.info, {}), 'primary'),
                         ),
                 valuesPager(params, found),
@@ -331,7 +350,7 @@ export function bucketView(context) {
                         info.config.mirror && badge(`mirror of ${info.config.mirror.name}`, 'note'),
                         replicas(info.cluster),
                     ],
-                    !info.config.mirror &&
+                    isWritable(info) &&
                         mayWrite(context, bucket) &&
                         button('New key', () => editKey(context, info, {}), 'primary'),
                     linkButton('Settings', address('stream', { stream, tab: 'settings' })),
@@ -392,7 +411,7 @@ export function keyView(context) {
     });
     /** @type {(label: string, m: StoredMessage, style?: 'primary') => Child} */
     const editButton = (label, m, style) =>
-        !shown.info.config.mirror &&
+        isWritable(shown.info) &&
         mayWrite(context, bucket, key) &&
         button(
             label,
@@ -417,7 +436,7 @@ export function keyView(context) {
             key,
             last && badge(removal(last) ?? `revision ${last.seq}`, removal(last) ? 'warning' : 'note'),
             last &&
-                !info.config.mirror &&
+                isWritable(info) &&
                 mayWrite(context, bucket, key) && [
                     asText(last.data) !== undefined && editButton('Edit', last, 'primary'),
                     !removal(last) && button('Delete', () => removeKey(context, bucket, last, 'DEL'), 'danger'),

@@ -11,6 +11,7 @@ import {
     withKeptSettings,
     withNamedRemovals,
 } from '../nats/risks.js';
+import { overlaps } from '../nats/rights.js';
 import { jobsOf } from '../nats/unfinished.js';
 import { encode } from '../text/bytes.js';
 import { stringify } from '../text/json.js';
@@ -22,6 +23,9 @@ import { h } from '../ui/dom.js';
 import { choice, differences, KINDS, settingsEditor } from '../ui/settings.js';
 import { notice } from '../ui/widgets.js';
 import { countDeadLetters, filtersOf, lettersText } from './consumers.js';
+
+const PAUSE_MAX_NS = 36500 * 86400e9;
+const SEQUENCE_MAX = (1n << 62n) - 1n;
 
 /** @type {import('../ui/settings.js').Setting[]} */
 export const CONSUMER_SETTINGS = [
@@ -123,9 +127,25 @@ function put(js, stream, before, config, action) {
     return js.call(endpoint, { stream_name: stream, config: withNamedRemovals(js, before, config), action });
 }
 
-/** @type {(context: Context, stream: string) => void} */
-export function createConsumer({ js }, stream) {
-    const name = input('name', '', 'workers');
+/** @type {(stream: Config | undefined, config: Config) => Child} warns of filters that match no subject of the stream */
+function unmatchedFilters(stream, config) {
+    if (!stream?.subjects || stream.sources || stream.subject_transform) return undefined;
+    const unmatched = filtersOf({ config }).filter(
+        (filter) => !stream.subjects.some((/** @type {string} */ subject) => overlaps(subject, filter)),
+    );
+    return (
+        unmatched.length > 0 &&
+        notice(
+            'warning',
+            `${unmatched.join(', ')} matches none of the stream's subjects, which are ${joinSubjects(stream.subjects)}.`,
+        )
+    );
+}
+
+/** @type {(context: Context, stream: string) => Promise<void>} */
+export async function createConsumer({ js }, stream) {
+    const name = input('name', '', 'workers'),
+        streamConfig = (await js.streamInfo(stream).catch(() => undefined))?.config;
     const editor = settingsEditor(
         CONSUMER_SETTINGS,
         { ack_policy: 'explicit', deliver_policy: 'all' },
@@ -139,6 +159,7 @@ export function createConsumer({ js }, stream) {
             const consumer = token(name.value.trim()),
                 { config, options, input: json } = editor.read({ name: consumer, durable_name: consumer });
             return {
+                preview: unmatchedFilters(streamConfig, withFilters(config)),
                 command: js.command('consumer add', [stream, consumer], options, json),
                 async run() {
                     await put(js, stream, {}, withFilters(config), 'create');
@@ -201,7 +222,11 @@ export async function editConsumer(context, info) {
                       `To deliver them again, reset the consumer to sequence ${givenUp.stream_seq}.`
                     : undefined;
             return {
-                preview: [editor.preview(differences(shown, edited)), remains && notice('note', remains)],
+                preview: [
+                    editor.preview(differences(shown, edited)),
+                    remains && notice('note', remains),
+                    unmatchedFilters(streamConfig, config),
+                ],
                 destroys: lossOf(risks, name),
                 command: js.command(
                     'consumer edit',
@@ -229,6 +254,7 @@ export function pauseConsumer({ js }, { stream_name: stream, name }) {
         body: field('For how long', duration, 'Such as 30m, 2h or 7d. Messages wait in the stream meanwhile.'),
         plan() {
             const ns = readDuration(duration.value.trim());
+            if (ns > PAUSE_MAX_NS) throw new Error('A pause can last up to 100 years.');
             return {
                 command: js.command('consumer pause', [stream, name, writeDuration(ns)]),
                 async run() {
@@ -281,6 +307,7 @@ export function resetConsumer(context, info) {
                 retention = streamInfo?.config.retention,
                 effects = resetEffects(info, streamInfo, seq),
                 letters = itsLetters(info);
+            if ((seq ?? 0) > SEQUENCE_MAX) throw new Error('No stream reaches that sequence.');
             const warning = [
                 'The consumer skips all earlier messages, and delivers the later ones again that the stream still has.',
                 retention === 'limits'

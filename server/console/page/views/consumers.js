@@ -60,13 +60,15 @@ export function stateOf(c) {
     if (c.num_redelivered > c.num_ack_pending && deadLetterSubject(c) === undefined)
         return ['gave up messages', 'note'];
     if (c.num_pending + c.num_ack_pending > 0) return ['has work', 'note'];
+    // The info counts a message that was given up as redelivered, but not after a single delivery.
+    if (c.config.max_deliver === 1 && deadLetterSubject(c) === undefined) return ['nothing to deliver', 'note'];
     return c.lettersUnknown ? ['dead letters unknown', 'note'] : ['up to date', 'good'];
 }
 
 /** @type {(c: ConsumerInfo) => number} The gravest state has the lowest number. */
 export const calmOf = (c) => ({ error: 0, warning: 1, note: 2, good: 3 })[stateOf(c)[1]];
 
-/** @type {(c: ConsumerInfo) => string[]} */
+/** @type {(c: { config: Config }) => string[]} */
 export const filtersOf = ({ config }) =>
     config.filter_subjects ?? (config.filter_subject ? [config.filter_subject] : []);
 
@@ -99,7 +101,15 @@ export async function countDeadLetters({ js }, consumers, infos = []) {
             const info = await js.streamInfo(stream, { subjects_filter: filter });
             const subjects = info.state.subjects ?? {},
                 messages = sum(Object.values(subjects));
-            return { stream, subjects, messages, origins: await lettersByOrigin(js, info, filter, messages) };
+            // A redrive reads the whole stream, which can have letters on a consumer's earlier subject.
+            const [whole] = await letterStreams(js, [info]),
+                everywhere = whole && (await lettersByOrigin(js, info, '>', info.state.messages));
+            return {
+                stream,
+                subjects,
+                messages,
+                origins: everywhere ?? (await lettersByOrigin(js, info, filter, messages)),
+            };
         });
     const counts = await mapSome(js.may('STREAM.NAMES') ? filters.slice(0, FILTERS_MAX) : [], (filter) =>
         partsOf(filter).catch(() => undefined),

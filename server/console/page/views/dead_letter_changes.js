@@ -12,7 +12,7 @@ import { ask, confirm } from '../ui/dialog.js';
 import { h } from '../ui/dom.js';
 import { table } from '../ui/table.js';
 import { actions, badge, button, facts, name, notice } from '../ui/widgets.js';
-import { consumerLink, idOf } from './consumers.js';
+import { consumerLink, countDeadLetters, idOf, lettersText } from './consumers.js';
 import { settleButtons } from './jobs.js';
 
 const REDRIVE_TIMEOUT_MS = 15000;
@@ -78,13 +78,13 @@ export function failure({ stream, consumer, subject, reason, detail, deliveries 
     const why =
         new Map([
             ['max_deliver', `No worker acknowledged it in ${deliveries} deliveries.`],
-            ['terminated', 'A worker terminated it.'],
+            ['terminated', 'A worker or an operator terminated it.'],
             ['expired', 'It waited too long for a delivery.'],
         ]).get(reason) ?? reason;
     return notice(
         'warning',
         h('b', '', why),
-        detail && [' The worker wrote: ', h('q', '', detail)],
+        detail && [' The reason: ', h('q', '', detail)],
         h('br'),
         'It was sent to ',
         h('code', 'plain', subject),
@@ -271,19 +271,27 @@ export function redriveSome(context, letters) {
 }
 
 /** @type {(context: Context, consumer: ConsumerInfo, key?: string) => void} */
-export function redriveAll(context, { stream_name: stream, name: consumer }, key) {
-    confirm(key === undefined ? `Redrive all dead letters of ${consumer}` : `Redrive key ${key}`, 'Redrive', {
-        preview: h(
-            'p',
-            '',
-            'The consumer ',
-            h('b', '', consumer),
-            ` delivers all ${key === undefined ? 'its dead letters' : 'dead letters of this key'} again, `,
-            'also those that a search hides. No other consumer gets them. ',
-            STAYS,
-        ),
-        command: context.js.command('consumer redrive', [stream, consumer], { key }),
-        run: () => redrive(context, `CONSUMER.REDRIVE.${stream}.${consumer}`, { key }, newTally()).then(report),
+export function redriveAll(context, info, key) {
+    const { stream_name: stream, name: consumer } = info;
+    ask(key === undefined ? `Redrive all dead letters of ${consumer}` : `Redrive key ${key}`, {
+        verb: 'Redrive',
+        counts: true,
+        look: async () => ([info] = (await countDeadLetters(context, [info])).consumers),
+        plan: () => ({
+            preview: h(
+                'p',
+                '',
+                'The consumer ',
+                h('b', '', consumer),
+                key === undefined
+                    ? ` delivers all its dead letters (${lettersText(info, exact) ?? 'unknown'}) again, `
+                    : ' delivers all dead letters of this key again, ',
+                'also those that a search hides. No other consumer gets them. ',
+                STAYS,
+            ),
+            command: context.js.command('consumer redrive', [stream, consumer], { key }),
+            run: () => redrive(context, `CONSUMER.REDRIVE.${stream}.${consumer}`, { key }, newTally()).then(report),
+        }),
     });
 }
 

@@ -66,8 +66,11 @@ export function deadLettersView(context) {
         const targets = new Map(
             await mapSome(filters, async (filter) => /** @type {const} */ ([filter, await js.streamNames(filter)])),
         );
-        // These are listed whole, because they can have letters of consumers that are gone.
-        const whole = (await letterStreams(js, found.infos)).map(({ config }) => config.name);
+        const infos = params.consumer
+            ? await mapSome([...targets.values()].flat(), (stream) => js.streamInfo(stream))
+            : found.infos;
+        // These are listed whole, because they can have letters of consumers that are gone, or on earlier subjects.
+        const whole = (await letterStreams(js, infos)).map(({ config }) => config.name);
         if (whole.length > 0) targets.set('>', [...new Set([...(targets.get('>') ?? []), ...whole])]);
         return { found, total: all.length, consumers: (await countDeadLetters(context, consumers)).consumers, targets };
     };

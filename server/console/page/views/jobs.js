@@ -1,16 +1,17 @@
 // A consumer's unfinished messages: the one that it waits for, their list, and the dialog that frees it of one.
 import { PermissionError } from '../nats/connection.js';
-import { AWAITED, awaitedJob, jobAt, jobsOf, workerNames } from '../nats/unfinished.js';
+import { AWAITED, awaitedJob, hungJob, jobAt, jobsOf, workerNames } from '../nats/unfinished.js';
 import { encode } from '../text/bytes.js';
-import { exact, localTime, plural } from '../text/units.js';
-import { link } from '../ui/address.js';
-import { confirm } from '../ui/dialog.js';
+import { exact, localTime, plural, writeDuration } from '../text/units.js';
+import { link, setParams } from '../ui/address.js';
+import { ask } from '../ui/dialog.js';
 import { h } from '../ui/dom.js';
 import { drawnOnce, messageBody } from '../ui/message.js';
-import { panel } from '../ui/panel.js';
+import { panel, refresh } from '../ui/panel.js';
 import { table } from '../ui/table.js';
 import { actions, badge, button, card, head, name, PAGE, toast, when } from '../ui/widgets.js';
 import { deadLetterSubject, filtersOf } from './consumers.js';
+import { sequenceOf } from './messages.js';
 
 const FILTERS_MAX = 32;
 const REASON = 'given up in the console';
@@ -34,10 +35,12 @@ const STATES = {
 
 /** @type {(job: { worker?: JobWorker }) => string | undefined} */
 export const workerOf = ({ worker }) =>
-    worker && `${worker.name ? `${worker.name}, ` : ''}connection ${worker.cid} at ${worker.server}`;
+    worker &&
+    `${worker.name ? `${worker.name}, ` : ''}connection ${worker.cid} at ${worker.server}${worker.isClosed ? ', closed' : ''}`;
 
-/** @type {(consumer: ConsumerInfo, seq: Int) => string} A count of 0 deliveries means the present delivery. */
-const ackSubject = ({ stream_name: stream, name: consumer }, seq) => `$JS.ACK.${stream}.${consumer}.0.${seq}.0.0.0`;
+/** @type {(consumer: ConsumerInfo, seq: Int, deliveries?: number) => string} A count of 0 means the present delivery. */
+const ackSubject = ({ stream_name: stream, name: consumer }, seq, deliveries = 0) =>
+    `$JS.ACK.${stream}.${consumer}.${deliveries}.${seq}.0.0.0`;
 
 /** @type {(c: ConsumerInfo) => string} */
 const stuckLetterAdvice = (c) =>
@@ -52,10 +55,13 @@ function settle(context, c, job, terminates) {
     const { js } = context,
         seq = BigInt(job.stream_seq),
         now = () => js.consumerInfo(c.stream_name, c.name);
+    // A job that a worker has got again needs a consent, which then covers any later delivery.
+    let isTaken = false;
     const look = async () => {
         const [info, latest] = await Promise.all([now(), jobAt(context, c, seq)]);
         if (info.created !== c.created || latest === undefined || latest.stored !== job.stored)
             throw new Error('The consumer no longer waits for this message, so nothing was changed.');
+        isTaken ||= latest.deliveries > job.deliveries;
         if (latest.state === 'awaits_dead_letter') throw new Error(`Nothing was changed. ${stuckLetterAdvice(info)}`);
         // The server's warning also considers mappings and imports, which the page cannot see.
         if (terminates && info.midge_warnings?.some((text) => NO_STREAM.test(text)))
@@ -64,7 +70,9 @@ function settle(context, c, job, terminates) {
             );
     };
     const run = async () => {
-        const reply = await js.request(ackSubject(c, seq), encode(terminates ? `+DEAD ${REASON}` : '+SKIP'));
+        const subject = ackSubject(c, seq, isTaken || !AWAITED.includes(job.state) ? 0 : job.deliveries),
+            reply = await js.request(subject, encode(terminates ? `+DEAD ${REASON}` : '+SKIP'));
+        isTaken ||= reply.result === 'delivered_again';
         if (!reply.changed) throw new Error(`Nothing was changed: ${reply.description}.`);
         if (!terminates) return `Message ${seq} was skipped`;
         for (let polls = 0; (await jobAt(context, c, seq))?.state === 'awaits_dead_letter'; polls++) {
@@ -75,6 +83,12 @@ function settle(context, c, job, terminates) {
         return `Message ${seq} is a dead letter now`;
     };
     const operands = [c.stream_name, c.name, seq];
+    /** @type {(title: string, verb: string, plan: import('../ui/dialog.js').Plan) => void} */
+    const confirm = (title, verb, plan) => {
+        const warning = `A worker has got this message again meanwhile, and may still finish it. ${plan.destroys?.warning ?? 'A redrive would then run it a second time.'}`,
+            destroys = { warning, consent: `${verb} it anyway`, amounts: { taken: 1 } };
+        ask(title, { verb, look, plan: () => (isTaken ? { ...plan, destroys } : plan) });
+    };
     if (terminates) {
         const preview = h(
             'p',
@@ -83,7 +97,7 @@ function settle(context, c, job, terminates) {
             c.config.metadata?.['midge.stop_key'] === 'true' && ' Its key stays stopped until then.',
         );
         const command = js.command('consumer dead-letter', operands, { reason: REASON, force: true });
-        return confirm(`Send message ${seq} to the dead letters`, 'Send', { preview, command, run }, look);
+        return confirm(`Send message ${seq} to the dead letters`, 'Send', { preview, command, run });
     }
     const warning =
         `${c.name} counts message ${seq}${job.subject ? ` on ${job.subject}` : ''} as done, although no worker has finished it. ` +
@@ -93,7 +107,7 @@ function settle(context, c, job, terminates) {
         AWAITED.includes(job.state) &&
         h('p', '', 'To keep a copy instead, cancel, and give the consumer a dead-letter subject under Edit.');
     const command = js.command('consumer skip', operands, { force: true });
-    confirm(`Skip message ${seq}`, 'Skip', { preview, destroys: { warning }, command, run }, look);
+    confirm(`Skip message ${seq}`, 'Skip', { preview, destroys: { warning }, command, run });
 }
 
 /**
@@ -135,15 +149,32 @@ function deliveryText({ midge_stuck: stuck }, seq, job) {
         ' without an ack.',
         isStuck && [' It has been redelivered since ', localTime(stuck.since), ' (', when(stuck.since), ').'],
         job?.worker && ` Its last delivery went to ${workerOf(job)}.`,
+        job?.state === 'delayed' && ` It waits for its retry at ${localTime(job.until ?? '')}.`,
     ];
 }
 
-/** @type {(context: Context, consumer: ConsumerInfo, jobs: Job[]) => Child} */
+/** @type {(from?: string, to?: string) => string | undefined} */
+const timeBetween = (from, to) =>
+    from &&
+    to &&
+    writeDuration(BigInt(Math.max(0, Math.round((Date.parse(to) - Date.parse(from)) / 1000))) * 1000_000_000n);
+
+/** @type {(context: Context, label: string, seq?: Int) => Child} a button that lets the list begin at a sequence */
+const turnButton = ({ params }, label, seq) =>
+    button(label, () => {
+        setParams(params, { jobs: seq?.toString() });
+        refresh();
+    });
+
+/** @type {(context: Context, consumer: ConsumerInfo, jobs: Job[]) => Child} `jobs` has one more if a page follows */
 const jobTable = (context, c, jobs) =>
     card(
         head(
             'Unfinished messages',
-            jobs.length > PAGE && h('span', 'soft', `The oldest ${PAGE}. midge consumer pending lists all.`),
+            actions(
+                context.params.jobs && turnButton(context, 'Oldest'),
+                jobs.length > PAGE && turnButton(context, 'Newer', jobs[PAGE].stream_seq),
+            ),
         ),
         table(
             [
@@ -153,9 +184,14 @@ const jobTable = (context, c, jobs) =>
                 ],
                 [
                     'State',
-                    (job) => badge(STATES[job.state] ?? job.state, AWAITED.includes(job.state) ? 'note' : 'warning'),
+                    ({ state, worker }) =>
+                        state === 'with_worker' && worker?.isClosed
+                            ? badge('worker closed', 'warning')
+                            : badge(STATES[state] ?? state, AWAITED.includes(state) ? 'note' : 'warning'),
                     'state',
                 ],
+                ['For', (job) => timeBetween(job.since, c.ts), 'n'],
+                ['Due in', (job) => timeBetween(c.ts, job.until), 'n'],
                 ['Subject', (job) => job.subject && name(job.subject, job.subject)],
                 ['Stored', (job) => when(job.stored), 'n'],
                 ['Deliveries', (job) => exact(job.deliveries), 'n'],
@@ -173,28 +209,32 @@ const jobTable = (context, c, jobs) =>
     );
 
 /**
- * Shows the message whose ack the consumer waits for, or else one that it has given up, or else the next. Without the
- * server's list, only a message that the consumer's info names as stuck is known.
+ * Shows the message that the server names as hung, or else the oldest whose ack the consumer waits for, or else one
+ * that it has given up, or else the next. Without the server's list,
+ * only a message that the consumer's info names as stuck is known.
  * @type {(context: Context, stream: string, consumer: string) => Child}
  */
 export function unfinishedMessages(context, stream, consumer) {
-    const { js } = context,
-        body = drawnOnce(messageBody),
-        withName = workerNames(context);
+    const { js, params } = context,
+        body = drawnOnce(messageBody);
     const load = async () => {
         const [c, info] = await Promise.all([js.consumerInfo(stream, consumer), js.streamInfo(stream)]);
         /** @type {Error | undefined} */
         let failure;
-        const listed = await jobsOf(context, c, { most: PAGE + 1 }).catch((error) => ((failure = error), []));
-        const jobs = await Promise.all(listed.map((job) => withName(job)));
-        const awaited =
-            jobs.find(({ state }) => AWAITED.includes(state)) ??
-            (jobs.length > PAGE ? await awaitedJob(context, c).then((job) => job && withName(job)) : undefined);
+        const [listed, hung, oldest] = await Promise.all([
+            jobsOf(context, c, { start_seq: sequenceOf(params.jobs) || 1, most: PAGE + 1 }),
+            hungJob(context, c),
+            awaitedJob(context, c),
+        ]).catch((error) => ((failure = error), /** @type {const} */ ([[], undefined, undefined])));
+        const withName = workerNames(context),
+            jobs = await Promise.all(listed.map((job) => withName(job))),
+            first = hung ?? oldest,
+            awaited = first && (await withName(first));
         const seq = failure ? c.midge_stuck?.stream_seq : awaited?.stream_seq,
             givenUp = jobs.find(({ state }) => state === 'exhausted');
         const read = (/** @type {Int} */ at) => js.message(info, { seq: BigInt(at) });
         const [title, message] = seq
-            ? ['Oldest unacknowledged message', await read(seq)]
+            ? [hung ? 'Oldest message whose ack wait has run out' : 'Oldest unacknowledged message', await read(seq)]
             : givenUp
               ? ['Oldest message that it has given up', await read(givenUp.stream_seq)]
               : [
@@ -227,7 +267,7 @@ export function unfinishedMessages(context, stream, consumer) {
                     ),
                 body(m),
             ),
-        jobs.length > 0 && jobTable(context, c, jobs),
+        (jobs.length > 0 || params.jobs) && jobTable(context, c, jobs),
         failure &&
             c.num_ack_pending + c.num_redelivered > 0 &&
             h(

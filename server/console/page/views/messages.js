@@ -1,6 +1,6 @@
 // Browses, searches and follows the messages of a stream.
 import { FORMATS } from '../decode/payload.js';
-import { checkSearch, COMPARISONS, isSearch, matcher } from '../decode/query.js';
+import { causeOfMiss, checkSearch, COMPARISONS, isSearch, matcher } from '../decode/query.js';
 import { page, Search, walk } from '../nats/browse.js';
 import { token } from '../nats/jetstream.js';
 import { checkSubject } from '../nats/protocol.js';
@@ -10,7 +10,7 @@ import { confirm } from '../ui/dialog.js';
 import { h } from '../ui/dom.js';
 import { drawnOnce, messageBody, messageLine, MessageList } from '../ui/message.js';
 import { panel, whenChanged } from '../ui/panel.js';
-import { isRunning, searchLoader, searchProgress } from '../ui/search.js';
+import { isRunning, removedFrom, searchLoader, searchProgress } from '../ui/search.js';
 import {
     actions,
     badge,
@@ -171,13 +171,15 @@ function pages(context, stream, list, filter) {
         // A page that the user reads holds still. A search is repeated unasked only if it was short and has found nothing.
         holds: ({ found, examined }) =>
             list.isInUse || (searches && (found.length > 0 || examined > REPEATED_EXAMINED)),
+        isRead: () => list.isInUse,
         async begin(info) {
             const start = params.from
                 ? await resolveStart(context, info, params.from)
                 : (sequenceOf(params.to) ?? BigInt(info.state.last_seq));
             const range = params.from ? { filter, low: start } : { filter, high: start, newestFirst: true };
             const undecoded = { count: 0 },
-                accept = matcher(params, () => undecoded.count++);
+                misses = new Set(),
+                accept = matcher(params, () => undecoded.count++, misses);
             /** @type {Search<StoredMessage>} */
             const search = new Search(walk(js, info, range), {
                 size: searches ? MATCHES_MAX : PAGE,
@@ -191,14 +193,14 @@ function pages(context, stream, list, filter) {
                     search.examined++;
                 },
             });
-            return { start, undecoded, search };
+            return { start, undecoded, misses, search };
         },
     });
 
     return panel(
         context,
         load,
-        ({ search, start, undecoded, info: { state }, latest }) => {
+        ({ search, start, undecoded, misses, info: { state }, latest, removed }) => {
             const { found, resume } = search,
                 lines = list.draw(found), // An empty list is drawn too, or a removed line would count as open.
                 onward = resume !== undefined && `${resume}`;
@@ -228,7 +230,18 @@ function pages(context, stream, list, filter) {
                     h('p', 'soft', 'Messages have arrived since this search began, and it may lack those.'),
                 found.length > 0
                     ? lines
-                    : search.state === 'ended' && empty('Nothing matches', `There is no such message${scope}.`),
+                    : search.state === 'ended' &&
+                      empty('Nothing matches', [
+                          `There is no such message${scope}. `,
+                          search.examined > 0 && causeOfMiss(params, misses),
+                      ]),
+                found.length > 0 &&
+                    removed !== removedFrom(latest) &&
+                    h(
+                        'p',
+                        'soft pinned',
+                        'This list holds still while you read it. The stream may have removed some of these messages.',
+                    ),
                 search.state === 'ended' &&
                     h(
                         'div',

@@ -7,10 +7,10 @@ import { contains, matchesTopic } from '../text/match.js';
 import { count } from '../text/units.js';
 import { address } from '../ui/address.js';
 import { h } from '../ui/dom.js';
-import { messageBody, messageLine, MessageList } from '../ui/message.js';
+import { messageBody, messageLine, MessageList, preview } from '../ui/message.js';
 import { explain, panel, refresh } from '../ui/panel.js';
 import { isRunning } from '../ui/search.js';
-import { badge, card, empty, heading, name, searchField, tabs, when } from '../ui/widgets.js';
+import { badge, card, empty, heading, name, notice, searchField, tabs, when } from '../ui/widgets.js';
 import { noMatch, valuesLoader, valuesPager, valuesProgress, valuesTable } from './values.js';
 
 /** A count of a list's queues that has taken long is repeated only after so many times its duration. */
@@ -101,9 +101,26 @@ function retained(context) {
     let shown;
     // The list holds still while the user reads a message, which the device's next one would replace.
     const loadUnlessRead = async (/** @type {boolean} */ forced) => {
-        if (shown === undefined || shown.search !== params.search || !list.isOpen || isRunning(shown.found))
-            shown = { search: params.search, found: await load(forced) };
-        return shown.found;
+        if (shown !== undefined && shown.search === params.search && list.isOpen && !isRunning(shown.found)) {
+            const { info, rows } = shown.found;
+            const notes = await mapSome(
+                rows.filter((m) => list.hasOpened(m)),
+                async (m) => {
+                    const last = await context.js.message(info, { last_by_subj: m.subject });
+                    return (
+                        last?.seq !== m.seq &&
+                        notice(
+                            'warning',
+                            m.name,
+                            last?.data.length ? [' has a newer value: ', preview(last)] : ' is no longer retained.',
+                        )
+                    );
+                },
+            );
+            return { ...shown.found, notes: [notes, h('p', 'soft', 'This list holds still while a message is open.')] };
+        }
+        shown = { search: params.search, found: await load(forced) };
+        return { ...shown.found, notes: undefined };
     };
     return panel(
         context,
@@ -121,6 +138,7 @@ function retained(context) {
                                   'No retained messages',
                                   'The last message that a device has published to a topic with the retain flag will appear here.',
                               ),
+                      found.notes && h('div', 'stack pinned', found.notes),
                       valuesPager(params, found),
                   ],
         { partial },

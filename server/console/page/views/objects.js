@@ -1,12 +1,12 @@
 // Object stores: their objects, with upload and download. An object is only ever saved, and never shown.
-import { token } from '../nats/jetstream.js';
+import { isWritable, token } from '../nats/jetstream.js';
 import { OBJECT_MAX, ObjectStore, recordOf } from '../nats/objects.js';
 import { contains } from '../text/match.js';
 import { commandLines } from '../text/shell.js';
 import { exact, localTime, plural, size } from '../text/units.js';
 import { address, link } from '../ui/address.js';
-import { ask, confirm, field, fields, input } from '../ui/dialog.js';
-import { h } from '../ui/dom.js';
+import { ask, confirm, field, fields, input, select } from '../ui/dialog.js';
+import { h, show } from '../ui/dom.js';
 import { identity } from '../ui/message.js';
 import { explain, panel, refresh } from '../ui/panel.js';
 import { isRunning } from '../ui/search.js';
@@ -36,19 +36,19 @@ const TOO_LARGE = `The console handles objects of up to ${size(OBJECT_MAX)}. The
 function upload({ js }, store) {
     const chooser = h('input', { type: 'file', name: 'file' }),
         nameField = input('name', '', 'the name of the file');
-    /** @type {{ name: string, found: Awaited<ReturnType<ObjectStore['find']>> } | undefined} as of the last look */
+    /** @type {{ name: string, found: Awaited<ReturnType<ObjectStore['findAlike']>> } | undefined} as of the last look */
     let earlier;
     const chosenName = () => nameField.value.trim() || (chooser.files?.[0]?.name ?? '');
     ask(`Upload to ${store.bucket}`, {
         verb: 'Upload',
         body: fields(field('File', chooser), field('Name', nameField)),
-        look: async () => (earlier = { name: chosenName(), found: await store.find(chosenName()) }),
+        look: async () => (earlier = { name: chosenName(), found: await store.findAlike(chosenName()) }),
         plan() {
             const file = chooser.files?.[0];
             if (file === undefined) throw new Error('Choose a file.');
             if (file.size > OBJECT_MAX) throw new Error(TOO_LARGE);
-            const object = chosenName(),
-                found = earlier?.name === object ? earlier.found : undefined,
+            const found = earlier?.name === chosenName() ? earlier.found : undefined,
+                object = found?.name ?? chosenName(),
                 replaced = recordOf(found?.message);
             const command = js.command('object put', [store.bucket, file.name], {
                 name: object === file.name ? undefined : object,
@@ -82,17 +82,25 @@ function upload({ js }, store) {
 
 /** @type {(store: ObjectStore, subject: string) => Promise<void>} The list may be old, so it reads the record again. */
 async function download(store, subject) {
+    const reading = new AbortController(),
+        bar = h('progress', { value: 0, 'aria-label': 'Progress' }),
+        box = h('div', 'notice note lasting');
+    const cancel = () => {
+        reading.abort(new Error('You have cancelled the download.'));
+        box.remove();
+    };
     try {
         const record = recordOf(await store.read(subject));
         if (record === undefined || record.options?.link) throw new Error('The object was deleted meanwhile.');
         if (record.size > OBJECT_MAX) throw new Error(`${TOO_LARGE} Use midge object get.`);
-        save(
-            await store.get(record, (done) => toast(`Reading ${record.name}: ${Math.floor(100 * done)}%`, 'note')),
-            record.name.split('/').at(-1) ?? '',
-        );
+        show(box, `Reading ${record.name}`, bar, button('Cancel', cancel));
+        document.getElementById('toasts')?.append(box);
+        const bytes = await store.get(record, (done) => (bar.value = done), reading.signal).finally(() => box.remove());
+        reading.signal.throwIfAborted();
+        save(bytes, record.name.split('/').at(-1) ?? '');
         toast(`${record.name} matches its digest, and is being saved`);
     } catch (error) {
-        toast(error instanceof Error ? error.message : `${error}`, 'error');
+        toast(error instanceof Error ? error.message : `${error}`, reading.signal.aborted ? 'note' : 'error');
     }
 }
 
@@ -121,13 +129,13 @@ function removeLeftovers({ js }, store) {
     let found;
     /** @type {unknown} why the last look has failed */
     let failure;
+    const scope = select('scope', { old: 'Uploads without a new chunk for a day', all: 'All unfinished uploads' });
     ask(`Leftovers in ${store.bucket}`, {
         verb: 'Remove',
-        body: h(
-            'p',
-            '',
-            'An interrupted upload leaves chunks that no object names. A running one looks the same, so only those without a new chunk for a day are removed.',
-        ),
+        body: [
+            h('p', '', 'An interrupted upload leaves chunks that no object names. A running one looks the same.'),
+            field('Remove', scope),
+        ],
         counts: true,
         async look() {
             try {
@@ -137,12 +145,22 @@ function removeLeftovers({ js }, store) {
             }
         },
         plan() {
-            const leftovers = found ?? [],
-                chunks = leftovers.reduce((sum, leftover) => sum + leftover.chunks, 0);
+            const recent = found?.filter(({ isRecent }) => isRecent) ?? [],
+                leftovers = found?.filter(({ isRecent }) => !isRecent || scope.value === 'all') ?? [],
+                [chunks, recentChunks] = [leftovers, recent].map((some) =>
+                    some.reduce((sum, { chunks: n }) => sum + n, 0),
+                );
             return {
                 preview: failure
                     ? explain(failure)
-                    : chunks === 0 && h('p', 'soft', found ? 'There are no such leftovers.' : 'Looking for leftovers…'),
+                    : recent.length > 0
+                      ? h(
+                            'p',
+                            '',
+                            `${plural(recentChunks, 'chunk')} of ${plural(recent.length, 'upload')} arrived within the last day. Removing those breaks an upload that still runs.`,
+                        )
+                      : chunks === 0 &&
+                        h('p', 'soft', found ? 'There are no such leftovers.' : 'Looking for leftovers…'),
                 destroys:
                     chunks > 0
                         ? {
@@ -204,7 +222,7 @@ export function objectsView(context) {
         bucket = token(params.bucket),
         store = new ObjectStore(context, bucket),
         { stream } = store;
-    const mayWrite = context.nc.may(`$O.${bucket}.M.*`);
+    const mayWrite = (/** @type {StreamInfo} */ info) => isWritable(info) && context.nc.may(`$O.${bucket}.M.*`);
     const records = valuesLoader(context, stream, {
         filter: () => `$O.${bucket}.M.>`,
         nameOf: (m) => [recordOf(m)?.name].find((object) => object !== undefined && contains(object, params.search)),
@@ -231,8 +249,8 @@ export function objectsView(context) {
                     [link('Objects', 'stores')],
                     bucket,
                     [h('span', 'soft', size(info.state.bytes)), replicas(info.cluster)],
-                    mayWrite && button('Upload', () => upload(context, store), 'primary'),
-                    !info.config.mirror &&
+                    mayWrite(info) && button('Upload', () => upload(context, store), 'primary'),
+                    isWritable(info) &&
                         js.may(`STREAM.PURGE.${stream}`) &&
                         button('Leftovers', () => removeLeftovers(context, store)),
                     linkButton('Settings', address('stream', { stream, tab: 'settings' })),
@@ -276,7 +294,7 @@ export function objectsView(context) {
                                       (m) =>
                                           actions(
                                               fetcher(m),
-                                              mayWrite &&
+                                              mayWrite(found.info) &&
                                                   button('Delete', () => deleteObject(context, store, m), 'danger'),
                                           ),
                                       'do',
@@ -288,8 +306,11 @@ export function objectsView(context) {
                           ? noMatch(found)
                           : empty(
                                 'No objects yet',
-                                'Files that you or your programs put into this store will appear here.',
-                                mayWrite && button('Upload the first file', () => upload(context, store), 'primary'),
+                                found.info.state.messages > found.search.examined
+                                    ? `Unfinished uploads take ${size(found.info.state.bytes)}: see Leftovers.`
+                                    : 'Files that you or your programs put into this store will appear here.',
+                                mayWrite(found.info) &&
+                                    button('Upload the first file', () => upload(context, store), 'primary'),
                             ),
                     valuesPager(params, found),
                 ],

@@ -3,7 +3,7 @@
 import { PermissionError } from '../nats/connection.js';
 import { userInfo } from '../nats/rights.js';
 import { consumerSurvey } from '../nats/survey.js';
-import { isIdle, lastWorker, mostDeliveredJob, oldestJobs, workerNames } from '../nats/unfinished.js';
+import { hungJob, lastWorker, mostDeliveredJob, oldestJobs, workerNames } from '../nats/unfinished.js';
 import { decode, encode } from '../text/bytes.js';
 import { parseObject } from '../text/json.js';
 import { count, exact, plural, size } from '../text/units.js';
@@ -44,20 +44,7 @@ const jobText = ({ oldest: job, worker }) =>
 /** @type {(c: ConsumerInfo) => boolean} */
 const isUnread = (c) => c.midge_problems?.some((p) => p.name === 'consumer_unread') ?? false;
 
-/** @type {(c: ConsumerInfo) => boolean} Work waits, and no worker asks for it. */
-const lacksPulls = (c) => isUnread(c) || (isIdle(c) && c.oldest?.state === 'due');
-
 /** @typedef {Omit<ReturnType<typeof problemsOf>[number], 'since'>} Finding */
-
-/** @type {Finding} */
-const SILENT_WORKER = {
-    name: 'silent_worker',
-    label: 'worker silent',
-    severity: 'warning',
-    text: 'has a worker that is connected, but asks for no more messages',
-    detail: '',
-    advice: 'Find out whether that worker hangs, and restart it.',
-};
 
 /** @type {Finding} */
 const REDELIVERING = {
@@ -69,12 +56,9 @@ const REDELIVERING = {
     advice: 'Find out why the workers fail on it.',
 };
 
-/** @param {ConsumerInfo} c Returns the server's problems, with what the consumer's jobs and workers add to them. */
+/** @param {ConsumerInfo} c Returns the server's problems, or else a note on a job that was delivered often. */
 function findingsOf(c) {
     const problems = problemsOf(c);
-    // Only an open connection has a name.
-    if (lacksPulls(c) && c.worker?.name !== undefined)
-        return [...problems.filter((p) => p.name !== 'consumer_unread'), SILENT_WORKER];
     return problems.length === 0 && (c.oldest?.deliveries ?? 0) >= DELIVERIES_MANY ? [REDELIVERING] : problems;
 }
 
@@ -84,13 +68,16 @@ function findingsOf(c) {
  */
 function withWorkers(context, consumers) {
     const withName = workerNames(context),
-        named = new Set(consumers.filter((c) => lacksPulls(c) || findingsOf(c).length > 0).slice(0, WORKERS_MAX));
+        named = new Set(consumers.filter((c) => findingsOf(c).length > 0).slice(0, WORKERS_MAX));
     return Promise.all(
         consumers.map(async (c) => {
-            const worker = c.oldest?.worker;
-            if (!named.has(c)) return { ...c, worker };
-            const isJobless = c.num_ack_pending === 0 && isUnread(c) && !c.config.deliver_subject;
-            return withName({ ...c, worker: isJobless ? await lastWorker(context, c).catch(() => undefined) : worker });
+            if (!named.has(c) || !isUnread(c) || c.config.deliver_subject) {
+                const known = { ...c, worker: c.oldest?.worker };
+                return named.has(c) ? withName(known) : known;
+            }
+            const oldest = await hungJob(context, c).catch(() => undefined),
+                worker = oldest ? oldest.worker : await lastWorker(context, c).catch(() => undefined);
+            return withName({ ...c, oldest, worker });
         }),
     );
 }
@@ -259,7 +246,7 @@ function jetStream(context) {
             countDeadLetters(context, found.consumers, found.infos),
         ]);
         const troubled = found.consumers.filter(
-            (c) => c.midge_problems?.length || c.num_redelivered > 0 || c.midge_stuck || isIdle(c),
+            (c) => c.midge_problems?.length || c.num_redelivered > 0 || c.midge_stuck,
         );
         const examined = new Map((await withWorkers(context, await withOldest(troubled))).map((c) => [idOf(c), c]));
         last = {

@@ -3,7 +3,7 @@ import { NoReplyError, NoRespondersError } from '../nats/connection.js';
 import { checkSubject } from '../nats/protocol.js';
 import { encode } from '../text/bytes.js';
 import { fitsOperand } from '../text/shell.js';
-import { count, exact, plural } from '../text/units.js';
+import { count, exact, plural, readDuration } from '../text/units.js';
 import { actionForm } from '../ui/action.js';
 import { setParams } from '../ui/address.js';
 import { field, fields, input, select, textarea } from '../ui/dialog.js';
@@ -13,6 +13,7 @@ import { explain } from '../ui/panel.js';
 import { badge, button, card, commandBox, empty, head, heading, liveBadge } from '../ui/widgets.js';
 import { showTrace } from './trace.js';
 
+const TIMEOUT_MAX_MS = 3600000;
 const TICK_MS = 250;
 const SHOWN_MAX = 200;
 const SHOWN_BYTES = 32 << 20;
@@ -46,12 +47,16 @@ export function publishAction(context, start) {
         mode = select('mode', MODES, start.mode);
     const body = textarea('payload', '', 5, '{"item": "apple", "count": 3}'),
         lines = textarea('headers', '', 2, 'Name: value'),
+        patience = input('timeout', '', '5s'),
         answer = h('div', 'stack');
     return {
         verb: 'Send',
-        draft: start.mode ? undefined : 'publish',
+        draft: `publish ${start.subject}`,
         body: [
-            fields(field('Subject', target), !start.mode && field('Kind', mode)),
+            fields(
+                field('Subject', target),
+                !start.mode && [field('Kind', mode), field('Timeout of a request', patience)],
+            ),
             field('Payload', body),
             field('Headers', lines),
             answer,
@@ -62,8 +67,15 @@ export function publishAction(context, start) {
                 headers = readHeaderLines(lines.value),
                 kind = mode.value;
             checkSubject(subject);
+            const wait = (kind === 'request' && patience.value.trim()) || undefined,
+                timeout = wait === undefined ? undefined : Number(readDuration(wait)) / 1e6;
+            if (timeout === 0 || (timeout ?? 0) > TIMEOUT_MAX_MS) throw new Error('Write a timeout of up to an hour.');
             const name = kind === 'request' || kind === 'trace' ? kind : 'pub',
-                options = { jetstream: kind === 'stream', header: headers.map((pair) => pair.join(':')) };
+                options = {
+                    jetstream: kind === 'stream',
+                    header: headers.map((pair) => pair.join(':')),
+                    timeout: wait,
+                };
             return {
                 command: fitsOperand(data)
                     ? js.command(name, [subject, body.value], options)
@@ -88,7 +100,7 @@ export function publishAction(context, start) {
                         return `Stored in ${ack.stream} as message ${ack.seq}${ack.duplicate ? ' (a duplicate)' : ''}`;
                     }
                     const began = performance.now(),
-                        reply = await nc.attempt(() => nc.request(subject, data, { headers }));
+                        reply = await nc.attempt(() => nc.request(subject, data, { headers, timeout }));
                     answer.append(
                         h(
                             'div',

@@ -156,6 +156,8 @@ export function editStream({ js }, info) {
                 config.duplicate_window > config.max_age
             )
                 config.duplicate_window = config.max_age;
+            // The server gives such a stream its name as its subject.
+            if (!config.subjects?.length && !config.mirror && !config.sources?.length) config.subjects = [stream];
             const destroys = lossOf(
                 streamRisks(info, config, origins, aged.limit === config.max_age ? aged.count : undefined),
                 stream,

@@ -113,7 +113,13 @@ function notesOn({ servers, mapped, outcome, omitted }, subject) {
 export async function showTrace(context, message, box) {
     const result = await trace(context, message),
         { servers, silent, refusal, outcome, streams, nearest } = result,
-        subject = result.mapped || message.subject;
+        subject = result.mapped || message.subject,
+        events = servers.flatMap((server) => server.events);
+    // Each receiver is known, and all are subscribers.
+    const isUnstored =
+        outcome === 'taken' &&
+        silent === 0 &&
+        events.every((e) => ['in', 'sm', 'eg'].includes(e.type) && (e.type !== 'eg' || Number(e.kind) === 0 || e.hop));
     box.append(
         h(
             'div',
@@ -121,8 +127,18 @@ export async function showTrace(context, message, box) {
             refusal && notice('warning', refusal),
             outcome === 'not_taken' && notice('warning', `Nothing takes a message on ${subject}.`),
             outcome === 'unknown' && notice('warning', 'This trace cannot tell whether the message is taken.'),
+            isUnstored &&
+                notice(
+                    nearest.length > 0 ? 'warning' : 'note',
+                    'No stream stores this message. Only subscribers get it.',
+                ),
+            events.some((e) => e.midge_random_mapping) &&
+                notice(
+                    'warning',
+                    'A mapping chooses the subject of each message at random, so the next one can go elsewhere.',
+                ),
             silent > 0 && notice('warning', `Servers that have sent no trace in time: ${silent}`),
-            servers.map(({ server, events }) => section(`Server ${server?.name}`, events.map(describeEvent))),
+            servers.map((s) => section(`Server ${s.server?.name}`, s.events.map(describeEvent))),
             streams.map((stream) => section(`Stream ${stream.info.config.name}`, describeStream(stream))),
             nearest.length > 0 &&
                 section(

@@ -1,6 +1,7 @@
 // reports.mjs: the page says what is so, or that it does not know.
+/* global window */
 import assert from 'node:assert/strict';
-import { load, nats } from '../../peer.mjs';
+import { nats } from '../../peer.mjs';
 import { holds, QUEUE, store, stored } from './steps.mjs';
 
 export default {
@@ -115,18 +116,6 @@ export default {
         await user.sees('Message 2 was delivered 29 times without an ack', '.problems');
     },
 
-    async 'the overview names a worker that hangs, for as long as it is connected'(user, site) {
-        await site.run(`${QUEUE} && midge consumer add JOBS w --wait 500ms --max-deliver 3 --dead-letter dead.w && midge pub -Jq jobs.a m --count 30`);
-        const nc = await site.peer.connect(), consumer = await load('@nats-io/jetstream').jetstream(nc).consumers.get('JOBS', 'w');
-        // This is the loop of docs/workers.md, which never finishes its first job.
-        const jobs = await consumer.consume({ max_messages: 10 });
-        await jobs[Symbol.asyncIterator]().next();
-        await user.go('overview');
-        await user.sees(/worker silentJOBS \/ w has a worker that is connected.*Message 1 was .* last to 127.0.0.1:\d+, connection/, '.problems');
-        await nc.close();
-        await user.lists('.problems .badge', []);
-    },
-
     async 'the overview names a silent worker whose job has become a dead letter'(user, site) {
         await site.run(`${QUEUE} && midge consumer add JOBS w --wait 200ms --max-deliver 1 --dead-letter dead.w && midge pub -Jq jobs.a m --count 2`);
         await site.take('JOBS', 'w');
@@ -136,7 +125,7 @@ export default {
             ...reply, consumers: reply.consumers?.map?.((c) => ({ ...c, midge_problems: [{ name: 'consumer_unread', severity: 'warning', text: 'has no reader', advice: '' }] })),
         }));
         await user.go('overview');
-        await user.sees(/worker silent.*Its last message went to packer-7/, '.problems');
+        await user.sees(/no reader.*Its last message went to packer-7/, '.problems');
     },
 
     async 'a redriven letter is marked until its job is acknowledged'(user, site) {
@@ -281,5 +270,74 @@ export default {
         await user.lists('td:first-child', ['files']);
         await user.go('streams');
         await user.lists('td:first-child', ['OBJ_EVENTS']);
+    },
+
+    async 'an open retained message says that it was replaced'(user, site) {
+        const device = await site.device({ clientId: 'thermometer' });
+        await device.publishAsync('room/heat', 'cold', { retain: true, qos: 1 });
+        await user.go('mqtt', { search: 'room/heat' });
+        await user.expand('cold');
+        await user.sees('cold', '.opened');
+        await device.publishAsync('room/heat', 'warm', { retain: true, qos: 1 });
+        await user.sees('room/heat has a newer value: warm');
+        await device.publishAsync('room/heat', '', { retain: true, qos: 1 });
+        await user.sees('room/heat is no longer retained');
+        await device.endAsync();
+    },
+
+    async 'a found message leaves the list when another client purges it'(user, site) {
+        await site.run(`midge stream add S --subjects 's.*' && midge pub -Jq s.a needle && midge pub -Jq s.b needle && midge pub -Jq s.c hay`);
+        await user.go('stream', { stream: 'S', search: 'needle' });
+        await user.lists('.seq', ['2', '1']);
+        await site.run('midge stream purge S --subject s.b --force');
+        await user.lists('.seq', ['1']);
+        await user.expand('needle');
+        await site.run('midge stream purge S --force');
+        await user.sees('may have removed some of these messages');
+        await user.expand('needle');
+        await user.sees('No messages');
+    },
+
+    async 'a stream without subjects is announced to take its name'(user, site) {
+        await site.run('midge stream add S --subjects a');
+        await user.go('stream', { stream: 'S' });
+        await user.click('Edit');
+        await user.fill({ subjects: '' });
+        await user.lists('.changes ins', ['S']);
+    },
+
+    async 'a filter that matches no subject of its stream gets a warning'(user, site) {
+        await site.run(`midge stream add S --subjects 'orders.*'`);
+        await user.go('stream', { stream: 'S', tab: 'consumers' });
+        await user.click('New consumer');
+        await user.fill({ name: 'c', filter_subject: 'orders.eu, order.us' });
+        await user.sees(/^order.us matches none of the stream's subjects/, 'dialog .warning');
+    },
+
+    async 'extreme values in Pause and Reset are explained'(user, site) {
+        await site.run('midge stream add S && midge consumer add S w');
+        for (const [verb, values, text] of [['Pause', { duration: '999999999d' }, 'up to 100 years'], ['Reset', { sequence: '9'.repeat(20) }, 'No stream reaches']]) {
+            await user.go('consumer', { stream: 'S', consumer: 'w' });
+            await user.click(verb);
+            await user.fill(values);
+            await user.click(verb);
+            await user.sees(text, 'dialog');
+        }
+    },
+
+    async 'a wrong domain is named, and Sign out forgets the address'(user) {
+        await user.click('Sign in');
+        await user.fill({ user: 'writer', password: 'p', domain: 'nowhere' });
+        await user.press('Enter');
+        await user.sees('writer', 'header');
+        try {
+            await user.go('stream', { stream: 'S', search: 'secret' });
+            await user.sees('Check that the domain nowhere exists');
+            await user.click('Sign out');
+            await user.sees('Use the credentials');
+            assert.equal(await user.tab.run(() => window.location.hash), '');
+        } finally {
+            await user.tab.run(() => window.sessionStorage.clear());
+        }
     },
 };

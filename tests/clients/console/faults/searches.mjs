@@ -20,6 +20,30 @@ export default {
         await user.lists('.seq', ['4']);
     },
 
+    async 'a search without a match names its cause'(user, site) {
+        const search = await orders(user, site);
+        for (const [query, cause] of [[['total', '', '1'], 'a header named total'], [['amount', 'gt', '1990 EUR'], '"1990 EUR" is not a number'],
+            [['id', 'eq', '"007"'], 'without its quotes'], [['id', 'eq', '348E4979'], 'only in its letter case']]) {
+            await search(...query);
+            await user.sees(cause, '.empty');
+        }
+    },
+
+    async 'a pattern finds a key with an umlaut'(user, site) {
+        await site.run('midge kv add b');
+        await site.put('$KV.b.größe.max', '1');
+        await user.go('bucket', { bucket: 'b', search: 'größe.*' });
+        await user.lists('td:first-child', ['größe.max']);
+    },
+
+    async 'a name is found and confirmed as it is shown'(user, site) {
+        await site.run('midge object add files');
+        await store(site, 'annual  re\u00adport', 'x');
+        await user.go('store', { bucket: 'files', search: 'annual report' });
+        await user.click('Delete', 'annual');
+        await user.commit('Delete', 'was deleted', 'annual report');
+    },
+
     async 'a number is found as it is spelled'(user, site) {
         const search = await orders(user, site);
         await site.put('S', 'packed', { 'Content-Encoding': 'br' });

@@ -1,17 +1,8 @@
 // sending.mjs: the console reports what the server has done with a message or a subscription.
+import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
-import { startConsole } from '../site.mjs';
-import { holds } from './steps.mjs';
+import { holds, onServer } from './steps.mjs';
 
-// Runs a case on a server of its own.
-const onServer = (config, test) => async (user, site) => {
-    const peer = await startConsole(config);
-    await user.visit(`${peer.console}#publish`);
-    await user.sees('Not subscribed');
-    await test(user, peer);
-    await user.visit(site.link.url);
-    await peer.close();
-};
 const denying = (subject) => `no_auth_user: u, mappings { "pay.*": "secret.$1" }
     authorization { users: [{ user: u, password: p, permissions { publish { deny: "${subject}" } } }] }`;
 
@@ -51,4 +42,47 @@ export default {
         await user.click('Subscribe');
         await user.sees('maximum subscriptions exceeded', 'main');
     }),
+
+    async 'a trace says that no stream stores a mistyped subject, although a subscriber takes it'(user, site) {
+        await site.run(`midge stream add S --subjects 'orders.*'`);
+        const all = site.nc.subscribe('*.new');
+        await site.nc.flush();
+        await user.fill({ to: 'ordres.new', mode: 'trace' });
+        await user.commit('Send', 'Traced');
+        await user.sees('No stream stores this', '.trace .warning');
+        await user.fill({ to: 'orders.new' });
+        await user.commit('Send', 'Traced');
+        await user.lists('.trace .notice', []);
+        all.unsubscribe();
+    },
+
+    'a trace says that a weighted mapping chooses at random': onServer('mappings { a: [{ dest: b, weight: 50% }], c: d }', async (user) => {
+        for (const to of ['a', 'c']) {
+            await user.fill({ to, mode: 'trace' });
+            await user.commit('Send', 'Traced');
+            assert.equal((await user.texts('.trace'))[0].includes('at random'), to === 'a');
+        }
+    }),
+
+    async 'a request waits for as long as the user wants'(user, site) {
+        site.nc.subscribe('mute', { max: 1 });
+        await site.nc.flush();
+        await user.fill({ to: 'mute', mode: 'request', timeout: '200ms' });
+        await user.sees('--timeout 200ms', '.command');
+        await user.click('Send');
+        await user.sees('No reply on mute within 0.2 s');
+    },
+
+    async 'Stop shows what has arrived while a message was open'(user, site) {
+        await user.fill({ subject: 'news' });
+        await user.click('Subscribe');
+        await user.fill({ to: 'news', payload: 'first' });
+        await user.commit('Send', 'Published');
+        await user.expand('first');
+        await user.sees('paused', '.live');
+        site.nc.publish('news', 'second');
+        await user.sees('2 messages received');
+        await user.click('Stop');
+        await user.lists('.messages .preview', ['second', 'first']);
+    },
 };

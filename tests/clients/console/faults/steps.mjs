@@ -1,9 +1,20 @@
 // steps.mjs: the steps that several cases take.
 /* global DataTransfer, document */
 import assert from 'node:assert/strict';
+import { startConsole } from '../site.mjs';
 import { soon } from '../user.mjs';
 
 export const QUEUE = `midge stream add DEAD --subjects 'dead.>' && midge stream add JOBS --subjects 'jobs.>' --retention work`;
+
+// Runs a case on a server of its own.
+export const onServer = (config, test, flags) => async (user, site) => {
+    const peer = await startConsole(config, flags);
+    await user.visit(`${peer.console}#publish`);
+    await user.sees('Not subscribed');
+    await test(user, peer);
+    await user.visit(site.link.url);
+    await peer.close();
+};
 
 export const holds = (site, stream, messages) =>
     soon(`${messages} messages in ${stream}`, async () => assert.equal((await site.state(stream)).messages, messages));
