@@ -230,7 +230,8 @@ bool options_plaintext_passwords(const struct options *o)
     bool mapped = o->tls != NULL && o->tls->verify_and_map;
     for (size_t i = 0; i < o->user_count; i++) {
         const struct user_config *u = &o->users[i];
-        if (u->nkey.len == 0 && !is_bcrypt(u->password) && !(mapped && u->password.len == 0))
+        if ((u->nkey.len == 0 && !is_bcrypt(u->password) && !(mapped && u->password.len == 0)) ||
+            (u->second_password.len > 0 && !is_bcrypt(u->second_password)))
             return true;
     }
     return false;

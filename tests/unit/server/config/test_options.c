@@ -674,6 +674,9 @@ static void test_plaintext(void)
         {"authorization {token: x}", false},
         {"authorization {users: [{user: a}]}", true},
         {"authorization {users: [{user: a, pass: \"$2y$04$x\"}, {nkey: " NKEY "}]}", false},
+        {"authorization {users: [{user: a, pass: [\"$2y$04$x\", \"$2y$04$y\"]}]}", false},
+        {"authorization {users: [{user: a, pass: [\"$2y$04$x\", y]}]}", true},
+        {"authorization {users: [{user: a, pass: [x, \"$2y$04$y\"]}]}", true},
         {"tls {verify_and_map: true}, authorization {users: [{user: a}]}", false},
         {"tls {verify_and_map: true}, authorization {users: [{user: a, pass: x}]}", true},
     };
