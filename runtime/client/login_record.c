@@ -347,13 +347,24 @@ static const char *check_one_password(struct login_record_check *c, struct crede
     return NULL;
 }
 
-/* The password of the login may now be either of the user's. */
+/* The password of the login may now be either of the user's. One that matches decides. Otherwise one that
+ * this server cannot check may still be the login's. */
 static const char *check_password(struct login_record_check *c, const struct user *u, const struct record *r)
 {
-    const char *reason = check_one_password(c, credentials_of(c->host, u, false), r);
-    return reason != NULL && u != NULL && u->second_password.len > 0
-               ? check_one_password(c, credentials_of(c->host, u, true), r)
-               : reason;
+    const bool was_incomplete = c->incomplete, has_second = u != NULL && u->second_password.len > 0;
+    const char *reason = NULL;
+    bool is_unknown = false;
+    for (int second = 0; second <= has_second; second++) {
+        c->incomplete = false;
+        reason = check_one_password(c, credentials_of(c->host, u, second), r);
+        if (reason == NULL && !c->incomplete) {
+            c->incomplete = was_incomplete;
+            return NULL;
+        }
+        is_unknown |= c->incomplete;
+    }
+    c->incomplete = was_incomplete || is_unknown;
+    return is_unknown ? NULL : reason;
 }
 
 static bool may_publish(const struct user *u, slice subject)

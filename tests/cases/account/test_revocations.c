@@ -352,6 +352,7 @@ static void test_a_will_without_a_known_login_is_discarded(void)
 #define USERS(a, b) \
     "accounts { A { jetstream: on, users: [{user: admin, password: p}, " a "] }, B { users: [" b "] } }\n"
 #define USER(password) "{user: u, password: \"" password "\"}"
+#define TWO(a, b)      "{user: u, password: [\"" a "\", \"" b "\"]}"
 #define HASH           "$2b$04$abcdefghijklmnopqrstuudMegMbPN37MbpdEfAtP66w1z0RBCtLG" /* of "p" */
 #define REHASH                                                                                  \
     "$2b$04$bbcdefghijklmnopqrstuuZf96NfuWmgLNjQ8xF5bDFEYjNMvZRqq" /* of "p", with another salt \
@@ -377,6 +378,14 @@ static void test_the_will_of_a_changed_user_is_discarded(void)
         {USERS(USER("p"), ""), USERS(USER("q"), ""), false, "another password"},
         {USERS(USER("p"), ""), USERS(USER("q"), ""), true, "another password"},
         {USERS(USER(HASH), ""), USERS(USER(OTHER_HASH), ""), true, "another password"},
+        {USERS(USER("p"), ""), USERS(TWO("q", "p"), ""), true, NULL},
+        {USERS(TWO("q", "p"), ""), USERS(TWO("q", "p"), ""), true, NULL},
+        {USERS(TWO("q", "p"), ""), USERS(USER("p"), ""), false, NULL},
+        {USERS(TWO("q", HASH), ""), USERS(USER(HASH), ""), true, NULL},
+        {USERS(TWO(OTHER_HASH, "p"), ""), USERS(TWO("p", OTHER_HASH), ""), true, NULL},
+        {USERS(TWO("q", "p"), ""), USERS(USER("q"), ""), false, "another password"},
+        {USERS(TWO("p", "q"), ""), USERS(TWO("q", "r"), ""), true, "another password"},
+        {USERS(TWO(OTHER_HASH, HASH), ""), USERS(USER(OTHER_HASH), ""), true, "another password"},
         {USERS(USER("p"), ""), USERS("", USER("p")), false, "does not have its user"},
         {USERS(USER("p"), ""), USERS("", USER("p")), true, "does not have its user"},
         {"authorization " USER("p"), "authorization {user: admin, password: p}", false, "another password"},
@@ -461,6 +470,31 @@ static void test_a_will_outlasts_a_reload_that_its_client_has_passed(void)
     disconnect(c, true);
     expect_will(log_in("admin"), NULL);
     end();
+}
+
+/* The client stays connected while its password changes places with another, or loses it. */
+static void test_a_will_follows_its_password_through_reloads(void)
+{
+    static const struct {
+        const char *first, *second, *last, *refusal;
+    } rows[] = {
+        {USERS(TWO("q", "p"), ""), USERS(USER("p"), ""), USERS(USER("p"), ""), NULL},
+        {USERS(USER("p"), ""), USERS(TWO("q", "p"), ""), USERS(USER("p"), ""), NULL},
+        {USERS(USER(HASH), ""), USERS(TWO(OTHER_HASH, REHASH), ""), USERS(USER(REHASH), ""), NULL},
+        {USERS(TWO("q", "p"), ""), USERS(TWO("p", "q"), ""), USERS(USER("q"), ""), "another password"},
+        {USERS(USER("p"), ""), USERS(TWO("q", "p"), ""), USERS(USER("q"), ""), "another password"},
+    };
+    for (size_t i = 0; i < 2 * COUNT(rows); i++) {
+        start(configure(rows[i / 2].first));
+        struct sim_client *c = connect_device("u", "p");
+        CU_ASSERT(sim_server_reload(server, configure(rows[i / 2].second)));
+        sim_server_run(server, SECOND);
+        CU_ASSERT_FALSE(sim_client_is_closed(c));
+        disconnect(c, i % 2 == 1);
+        CU_ASSERT(sim_server_reload(server, configure(rows[i / 2].last)));
+        expect_will(log_in("admin"), rows[i / 2].refusal);
+        end();
+    }
 }
 
 static void test_the_will_of_a_removed_nkey_is_discarded(void)
@@ -620,6 +654,8 @@ static void test_a_cluster_checks_the_wills_of_a_crashed_member(void)
         {USERS(USER(HASH), ""), USERS("", ""), "does not have its user"},
         {USERS(USER(HASH), ""), USERS(USER(OTHER_HASH), ""), "cannot check its password"},
         {USERS(USER("p"), ""), USERS(USER("p"), ""), NULL},
+        {USERS(TWO("q", "p"), ""), USERS(USER("p"), ""), NULL},
+        {USERS(USER(HASH), ""), USERS(TWO(OTHER_HASH, HASH), ""), NULL},
         {USERS(USER("p"), ""), USERS(USER("q"), ""), "another password"},
     };
     for (size_t row = 0; row < COUNT(rows); row++) {
@@ -796,6 +832,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_the_will_of_a_changed_user_is_discarded),
     UNIT_TEST(test_an_anonymous_will_ends_when_a_login_is_required),
     UNIT_TEST(test_a_will_outlasts_a_reload_that_its_client_has_passed),
+    UNIT_TEST(test_a_will_follows_its_password_through_reloads),
     UNIT_TEST(test_the_will_of_a_removed_nkey_is_discarded),
     UNIT_TEST(test_a_will_ends_with_the_issuer_of_its_callout),
     UNIT_TEST(test_a_hub_keeps_the_will_of_a_user_of_its_leaf_node),
