@@ -574,7 +574,7 @@ static __attribute__((noinline)) bool publish_with_targets(struct client *c, con
     struct delivery *d = client_delivery(c);
     bool must_wait = false;
     struct targets_referral referral;
-    referral.count = referral.len = 0;
+    targets_referral_init(&referral);
     if (has_useless_inbox(c, pub.reply))
         pub.reply = SLICE_EMPTY;
     if (pub.reply.len > 0 && is_forbidden_reply(c, pub.reply)) {
@@ -588,7 +588,7 @@ static __attribute__((noinline)) bool publish_with_targets(struct client *c, con
     if (!may_use_targets(c, &m, &referral, waited < WAIT_MAX_NS && d->trace == NULL ? &must_wait : NULL,
                          waited))
         return !must_wait;
-    d->referral = referral.count > 0 ? &referral : NULL; /* cppcheck-suppress autoVariables; reset below */
+    d->referral = &referral; /* cppcheck-suppress autoVariables; reset below */
     publish_admitted(c, share, &pub, subject, payload, body);
     d->referral = NULL;
     return true;

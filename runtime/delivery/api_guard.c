@@ -8,30 +8,23 @@
 #include <midge/subject.h>
 
 enum {
-    STEPS_MAX = 256,      /* subjects that one search looks at; a longer search counts as reaching its goal */
-    IMPORTS_COMPARED = 8, /* With more, a match in the sublist is cheaper. */
-    LOGGED_MAX = 200      /* bytes of a subject */
+    STEPS_MAX = 256, /* subjects that one search looks at; a longer search counts as reaching its goal */
+    LOGGED_MAX = 200 /* bytes of a subject */
 };
 
-static bool starts_with_any(slice subject, const char *const *prefixes)
+slice api_guard_call_of(slice subject)
 {
-    while (*prefixes != NULL && !slice_starts(subject, slice_str(*prefixes)))
-        prefixes++;
-    return *prefixes != NULL;
-}
-
-bool api_guard_is_call(slice subject)
-{
-    slice rest = reply_prefix_strip(subject), domain;
-    if (!slice_starts(rest, SLICE_LIT("$JS.")))
-        return false;
-    rest = slice_from(rest, sizeof "$JS." - 1);
-    if (slice_starts(rest, SLICE_LIT("API.")))
-        return true;
+    const slice api = SLICE_LIT(".API."), whole = reply_prefix_strip(subject), rest = slice_from(whole, 3);
     /* The third token of an ack or of flow control is a stream or a domain, which may be named API. */
-    return codec_subject_token(&rest, &domain) && !slice_eq_str(domain, "ACK") &&
-           !slice_eq_str(domain, "FC") && slice_starts(rest, SLICE_LIT("API.")) &&
-           !slice_starts(rest, SLICE_LIT("API.$KV.")) && !slice_starts(rest, SLICE_LIT("API.$OBJ."));
+    if (!slice_starts(whole, SLICE_LIT("$JS.")) || slice_starts(rest, SLICE_LIT(".ACK.")) ||
+        slice_starts(rest, SLICE_LIT(".FC.")))
+        return SLICE_EMPTY;
+    const uint8_t *dot = memchr(rest.ptr + 1, '.', rest.len - 1);
+    const slice after = slice_from(rest, dot != NULL ? (size_t)(dot - rest.ptr) : rest.len);
+    if (slice_starts(after, api) && !slice_starts(after, SLICE_LIT(".API.$KV.")) &&
+        !slice_starts(after, SLICE_LIT(".API.$OBJ.")))
+        return slice_from(after, api.len - 1); /* In "$JS.API.API.", the first is a domain. */
+    return slice_starts(rest, api) ? after : SLICE_EMPTY;
 }
 
 /* ---- where a subject leads ---- */
@@ -108,20 +101,11 @@ static bool is_plainly_local(const struct share *share, slice subject)
     if (subject.len == 0 || subject.ptr[0] == '$' || subject.ptr[0] == '*' || subject.ptr[0] == '>' ||
         slice_starts(subject, SLICE_LIT("_GR_.")))
         return false;
-    if (share != NULL && (share->mappings != NULL || share->service_count > IMPORTS_COMPARED))
-        return false;
-    for (size_t i = 0; share != NULL && i < share->service_count; i++) {
-        uint8_t first = share->services[i].local.ptr[0];
-        if (first == subject.ptr[0] || first == '*' || first == '>')
-            return false;
-    }
-    return true;
+    return share == NULL || (share->mappings == NULL && !share_may_import(share, subject));
 }
 
-static bool is_call(void *ctx, struct account *a, slice subject)
+static bool is_call(void *, struct account *, slice subject)
 {
-    (void)ctx;
-    (void)a;
     return api_guard_is_call(subject);
 }
 
@@ -144,24 +128,6 @@ bool api_guard_leads_to(struct delivery *d, struct account *a, slice subject,
     return !mapped_misses_goal(&(struct arrival){d, a, NULL, &search}, subject);
 }
 
-struct acceptance {
-    bool (*accepts)(void *ctx, slice call);
-    void *ctx;
-};
-
-static bool is_refused_call(void *acceptance, struct account *a, slice subject)
-{
-    const struct acceptance *of = acceptance;
-    (void)a;
-    return api_guard_is_call(subject) && !of->accepts(of->ctx, subject);
-}
-
-bool api_guard_all_imported_calls(struct delivery *d, struct account *a, slice subject,
-                                  bool (*accepts)(void *ctx, slice call), void *ctx)
-{
-    return !api_guard_leads_to(d, a, subject, is_refused_call, &(struct acceptance){accepts, ctx});
-}
-
 /* ---- messages that are not requests ---- */
 
 bool api_guard_withhold_call(struct delivery *d, struct account *a, slice subject)
@@ -181,9 +147,12 @@ bool api_guard_withhold_call(struct delivery *d, struct account *a, slice subjec
 
 bool api_guard_needs_mark(const struct origin *from, const struct message *m)
 {
-    static const char *const servers_own[] = {"$NRG.", "$JSC.",      "$SYS.",         "$MQTT.",
-                                              "_GR_.", "$JS.EVENT.", "$JS.ACK.$MQTT", NULL};
+    static const char *const servers_own[] = {"$NRG.", "$JSC.",      "$SYS.",        "$MQTT.",
+                                              "_GR_.", "$JS.EVENT.", "$JS.ACK.$MQTT"};
     /* A consumer's delivery needs no mark, because its ack reply subject identifies it. */
-    return api_guard_is_unrequested(from) && !api_guard_is_inbox(m->subject) &&
-           !slice_starts(m->reply, SLICE_LIT("$JS.ACK.")) && !starts_with_any(m->subject, servers_own);
+    bool needs = api_guard_is_unrequested(from) && !api_guard_is_inbox(m->subject) &&
+                 !slice_starts(m->reply, SLICE_LIT("$JS.ACK."));
+    for (size_t i = 0; needs && i < sizeof servers_own / sizeof servers_own[0]; i++)
+        needs = !slice_starts(m->subject, slice_str(servers_own[i]));
+    return needs;
 }

@@ -15,9 +15,14 @@
 
 #include "delivery/delivery.h"
 
-/* [any] Returns whether the subject, without gateway prefixes, is a call of the API in any domain. Acks, flow
- * control, and the KV and object subjects of another domain do not count as calls. */
-bool api_guard_is_call(slice subject);
+/* [any] Returns the end of a subject that is a call of the API in any domain, such as ".STREAM.CREATE.S", and
+ * otherwise an empty slice. It ignores gateway prefixes. Acks, flow control, and the KV and object subjects
+ * of another domain do not count as calls. */
+slice api_guard_call_of(slice subject);
+static inline bool api_guard_is_call(slice subject)
+{
+    return api_guard_call_of(subject).len > 0;
+}
 
 /* Returns whether the subject is an inbox of a client or a server. Such subjects are not mapped or
  * imported. */
@@ -39,12 +44,6 @@ static inline bool api_guard_reaches_api(struct delivery *d, struct account *a, 
  * publish. The match of the current message stays valid. */
 bool api_guard_leads_to(struct delivery *, struct account *, slice subject,
                         bool (*is_goal)(void *ctx, struct account *, slice subject), void *ctx);
-
-/* [online] Follows a mapped subject through the service imports, and returns whether `accepts` is true for
- * each call of the API that it becomes. Returns false if the search is too long. `accepts` must not match or
- * publish. The match of the current message stays valid. */
-bool api_guard_all_imported_calls(struct delivery *, struct account *, slice subject,
-                                  bool (*accepts)(void *ctx, slice call), void *ctx);
 
 /* Returns whether the message is something other than a request: a reply, a delivery or a republished
  * message. */

@@ -27,6 +27,18 @@ enum { TARGETS_REFUSAL_MAX = 3 * PERMISSIONS_RULE_TEXT };
 /* What `hardening.check_targets` or `check_reads` means for one user. */
 enum targets_level { TARGETS_UNCHECKED, TARGETS_DEFAULT, TARGETS_STRICT };
 
+/* What the guard has read in the body of a request. The screen (jetstream/api/screen.h) marks the request by
+ * it, and so does not parse it again. */
+enum { TARGETS_DEAD_LETTER_MAX = 1024 };
+struct targets_reading {
+    const uint8_t *body; /* identifies the request; NULL: the other fields are not set */
+    bool is_bare;        /* It is a direct get whose reply will not show the stored subject. */
+    bool has_settings;   /* It gives consumers a midge.* setting. */
+    bool is_keyed;       /* The dead-letter subject ends in the placeholder of a key. */
+    size_t dead_letter_len;
+    char dead_letter[TARGETS_DEAD_LETTER_MAX];
+};
+
 /* A user may name a target that it may only subscribe to, unless a stream captures it. A server must ask
  * for the streams beyond a leaf connection (peer_streams.h). If a request to JetStream goes only there, the
  * server instead *refers* the target to that peer, which drops the request if it would refuse its own client.
@@ -36,7 +48,16 @@ struct targets_referral {
     const struct delivery_peer *to;
     size_t count, len;                /* of the names in `names`, and of that text */
     char names[TARGETS_REFERRAL_MAX]; /* for each target PEERS_REFERRED and the subject, between spaces */
+    struct targets_reading reading;   /* accompanies the message in the same way */
 };
+
+/* Empties the referral without clearing its texts. */
+static inline void targets_referral_init(struct targets_referral *r)
+{
+    r->to = NULL;
+    r->count = r->len = 0;
+    r->reading.body = NULL;
+}
 
 /* The check of one message of a user with permissions. */
 struct targets_check {

@@ -11,23 +11,18 @@
 #define TYPE(name) "io.nats.jetstream.api.v1." name "_response"
 
 static const struct call_row {
-    slice name;
+    const char *name;
     enum targets_call_kind kind;
     const char *reply_type;
-} calls[] = {
-#define ROW(name, kind, type)                                   \
-    {                                                           \
-        {(const uint8_t *)(name), sizeof(name) - 1}, kind, type \
-    }
-    ROW(".DIRECT.GET.", TARGETS_CALL_DIRECT_GET, NULL),
-    ROW(NEXT, TARGETS_CALL_PULL, NULL),
-    ROW(".STREAM.MSG.GET.", TARGETS_CALL_GET, TYPE("stream_msg_get")),
-    ROW(".CONSUMER.CREATE.", TARGETS_CALL_CONSUMER, TYPE("consumer_create")),
-    ROW(".CONSUMER.DURABLE.CREATE.", TARGETS_CALL_CONSUMER, TYPE("consumer_create")),
-    ROW(".STREAM.CREATE.", TARGETS_CALL_CREATE, TYPE("stream_create")),
-    ROW(".STREAM.UPDATE.", TARGETS_CALL_UPDATE, TYPE("stream_update")),
-    ROW(".STREAM.SNAPSHOT.", TARGETS_CALL_SNAPSHOT, TYPE("stream_snapshot")),
-    ROW(".STREAM.RESTORE.", TARGETS_CALL_RESTORE, TYPE("stream_restore"))};
+} calls[] = {{".DIRECT.GET.", TARGETS_CALL_DIRECT_GET, NULL},
+             {NEXT, TARGETS_CALL_PULL, NULL},
+             {".STREAM.MSG.GET.", TARGETS_CALL_GET, TYPE("stream_msg_get")},
+             {".CONSUMER.CREATE.", TARGETS_CALL_CONSUMER, TYPE("consumer_create")},
+             {".CONSUMER.DURABLE.CREATE.", TARGETS_CALL_CONSUMER, TYPE("consumer_create")},
+             {".STREAM.CREATE.", TARGETS_CALL_CREATE, TYPE("stream_create")},
+             {".STREAM.UPDATE.", TARGETS_CALL_UPDATE, TYPE("stream_update")},
+             {".STREAM.SNAPSHOT.", TARGETS_CALL_SNAPSHOT, TYPE("stream_snapshot")},
+             {".STREAM.RESTORE.", TARGETS_CALL_RESTORE, TYPE("stream_restore")}};
 enum { READING_CALLS = 3 }; /* the first rows */
 
 /* Returns the row of the call with which the text begins, or NULL. */
@@ -37,7 +32,7 @@ static const struct call_row *row_of(slice text, bool with_gets)
         (!slice_starts(text, SLICE_LIT(".CONSUMER.")) || slice_starts(text, SLICE_LIT(NEXT))))
         return NULL;
     for (size_t i = with_gets ? 0 : READING_CALLS; i < sizeof calls / sizeof calls[0]; i++) {
-        if (slice_starts(text, calls[i].name))
+        if (slice_starts(text, slice_str(calls[i].name)))
             return &calls[i];
     }
     return NULL;
@@ -55,14 +50,6 @@ static slice search_call(slice subject, bool with_gets)
     return SLICE_EMPTY;
 }
 
-/* Returns what follows the prefix in a subject of the API. In "$JS.API.API.", the first is a domain. */
-static slice after_prefix(slice subject)
-{
-    const uint8_t *dot = memchr(subject.ptr + sizeof "$JS", '.', subject.len - sizeof "$JS");
-    const slice rest = slice_from(subject, (size_t)(dot - subject.ptr));
-    return slice_starts(rest, SLICE_LIT(".API.")) ? slice_from(rest, sizeof ".API" - 1) : rest;
-}
-
 /* A call as the API gets it. */
 struct found {
     slice call;             /* the end of its subject, such as ".STREAM.CREATE.S" */
@@ -71,17 +58,17 @@ struct found {
     bool is_imported, is_uncertain;
 };
 
-static bool passes_other_calls(void *found, slice subject)
+static bool is_listed_call(void *found, struct account *, slice subject)
 {
     struct found *f = found;
-    const slice call = after_prefix(reply_prefix_strip(subject));
+    const slice call = api_guard_call_of(subject);
     if (row_of(call, f->with_gets) == NULL)
-        return true;
+        return false;
     if (f->copy != NULL) {
         codec_out_put(f->copy, call);
         f->call = codec_out_ok(f->copy) ? codec_out_slice(f->copy) : SLICE_EMPTY;
     }
-    return false;
+    return true;
 }
 
 static bool goes_to_leaf(struct delivery *d, struct account *a, slice subject)
@@ -100,17 +87,16 @@ static bool find_call(struct delivery *d, struct account *a, slice subject, stru
 {
     const struct share *share = account_share(a);
     subject = reply_prefix_strip(subject);
-    if (api_guard_is_call(subject) && row_of(after_prefix(subject), f->with_gets) != NULL) {
-        f->call = after_prefix(subject);
+    const slice call = api_guard_call_of(subject);
+    if (call.len > 0 && row_of(call, f->with_gets) != NULL) {
+        f->call = call;
         return true;
     }
-    if (share != NULL && share_may_import(share, subject) &&
-        !api_guard_all_imported_calls(d, a, subject, passes_other_calls, f)) {
-        f->is_imported = true;
+    f->is_imported = share != NULL && share_may_import(share, subject) &&
+                     api_guard_leads_to(d, a, subject, is_listed_call, f);
+    if (f->is_imported)
         return true;
-    }
-    if (targets_is_jetstream_subject(subject) &&
-        (api_guard_is_call(subject) || targets_is_servers_inbox(subject)))
+    if (targets_is_jetstream_subject(subject) && (call.len > 0 || targets_is_servers_inbox(subject)))
         return false;
     f->call = search_call(subject, f->with_gets);
     f->is_uncertain = true;
@@ -166,7 +152,7 @@ static bool judge(struct targets_check *c, const struct message *m, const struct
                                              permissions_have_grants(c->permissions) ? API : SLICE_EMPTY},
                                 .is_local = !f->is_imported && slice_eq(prefix, API),
                                 .is_uncertain = f->is_uncertain};
-    call.rest = slice_from(f->call, row->name.len);
+    call.rest = slice_from(f->call, strlen(row->name));
     c->reply_type = row->reply_type;
     codec_subject_token(&call.rest, &call.stream);
     return c->delivery->host->judge_request(c, &call, m) &&
@@ -234,10 +220,9 @@ bool targets_administers(const struct targets_check *c, const struct targets_cal
             under_a_prefix(c, call, SLICE_LIT(".STREAM.RESTORE.*"), is_allowed_for_any_name));
 }
 
-static bool is_no_pull(void *ctx, slice subject)
+static bool is_pull(void *, struct account *, slice subject)
 {
-    (void)ctx;
-    return !slice_starts(after_prefix(reply_prefix_strip(subject)), SLICE_LIT(NEXT));
+    return slice_starts(api_guard_call_of(subject), SLICE_LIT(NEXT));
 }
 
 /* An ack can also request the next message. */
@@ -245,10 +230,8 @@ bool targets_is_pull(const struct targets_check *c, slice subject)
 {
     struct account *a = c->principal->account;
     subject = reply_prefix_strip(subject);
-    if (api_guard_is_call(subject) ? !is_no_pull(NULL, subject)
-                                   : slice_starts(subject, SLICE_LIT("$JS.ACK.")))
-        return true;
-    return !api_guard_all_imported_calls(c->delivery, a, subject, is_no_pull, NULL) ||
+    return slice_starts(subject, SLICE_LIT("$JS.ACK.")) ||
+           api_guard_leads_to(c->delivery, a, subject, is_pull, NULL) ||
            (memmem(subject.ptr, subject.len, NEXT, sizeof NEXT - 1) != NULL &&
             goes_to_leaf(c->delivery, a, subject));
 }

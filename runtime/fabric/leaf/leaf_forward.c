@@ -322,16 +322,20 @@ static void drop_reply(struct leaf *f, struct message *m, const char *refusal)
     m->reply = m->mapped_reply = SLICE_EMPTY;
 }
 
-static bool may_use_targets(struct leaf *f, struct delivery *d, slice sent, struct message *m)
+/* After a check it sets d->referral to `referral`, and the caller resets it. */
+static bool may_use_targets(struct leaf *f, struct delivery *d, slice sent, struct message *m,
+                            struct targets_referral *referral)
 {
     const bool replies_to_api = leads_to_api(f, m->reply);
     if (!replies_to_api && !has_targets(f, m->subject, m->reply, m->hdr, m->data))
         return true;
+    targets_referral_init(referral);
     struct targets_check check = {.delivery = d,
                                   .principal = &f->principal,
                                   .conn = &f->link.conn,
                                   .hardening = leaf_hardening(f),
                                   .leaf_subject = sent,
+                                  .referral = referral,
                                   .is_last = true,
                                   .user = slice_str(f->user),
                                   .label = "Leaf node"};
@@ -342,6 +346,7 @@ static bool may_use_targets(struct leaf *f, struct delivery *d, slice sent, stru
                              targets_allowed(&check, m)) {
         if (check.drops_reply)
             drop_reply(f, m, check.refusal);
+        d->referral = referral;
         return true;
     }
     link_log(&f->link, LOG_ERR, "Publish Violation: a message was dropped - User \"%s\" (%s)", f->user,
@@ -394,6 +399,8 @@ static void publish_referred(struct leaf *f, struct delivery *d, struct origin *
                              struct message *m)
 {
     struct targets_referral referral = {.count = 0};
+    if (d->referral != NULL)
+        referral.reading = d->referral->reading;
     struct targets_check check = {
         .delivery = d, .principal = &f->principal, .leaf_subject = sent, .referral = &referral};
     if (!targets_allow_referred(&check, from, m)) {
@@ -401,7 +408,7 @@ static void publish_referred(struct leaf *f, struct delivery *d, struct origin *
                  check.refusal);
         return;
     }
-    d->referral = referral.count > 0 ? &referral : NULL; /* cppcheck-suppress autoVariables; reset below */
+    d->referral = &referral; /* cppcheck-suppress autoVariables; reset below */
     publish(f, d, from, sent, m);
     d->referral = NULL;
 }
@@ -504,6 +511,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     struct origin from = origin_of(l);
     struct frame_message m;
     struct placeholder room;
+    struct targets_referral referral;
     struct traced t;
     if (f->at == NULL)
         return;
@@ -532,9 +540,10 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
                       !slice_eq(before, m.message.subject);
         if (t.on && t.tells && m.message.subject.ptr != in->subject.ptr)
             msg_trace_mapped(&t.trace, d, m.message.subject);
-        if (m.message.subject.len > 0 && may_use_targets(f, d, before, &m.message))
+        if (m.message.subject.len > 0 && may_use_targets(f, d, before, &m.message, &referral))
             (stamp_is_on(m.message.share) ? publish_stamped : publish_admitted)(f, d, &from, before,
                                                                                 &m.message, lacks_copy);
+        d->referral = NULL;
     }
     traced_end(&t, d);
     frame_read_free(&m, &from);

@@ -3,6 +3,7 @@
 #include "base/must.h"
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/api_private.h"
+#include "jetstream/api/bodies.h"
 #include "jetstream/api/requester.h"
 #include "jetstream/api/screen.h"
 #include "jetstream/config/consumer_settings.h"
@@ -24,14 +25,6 @@ static struct catalog_consumer *same_consumer(const struct js_call *call)
 
 /* ------------------------------------------------------------------------------------------ the request */
 
-struct create_body {
-    void *memory;
-    slice stream_name;
-    struct consumer_config config;
-    enum consumer_action action;
-    bool pedantic;
-};
-
 ENUM_WORDS(action, WORDS_PLAIN, "", "create", "update")
 
 static void action_refusal(struct codec_out *out, slice value)
@@ -41,17 +34,17 @@ static void action_refusal(struct codec_out *out, slice value)
 }
 
 static const struct codec_json_field create_rows[] = {
-    FIELD(struct create_body, stream_name, CODEC_JSON_T_STRING, KEEP),
-    FIELD_FIXED(struct create_body, config, &consumer_config_table),
-    FIELD_ENUM_WITH_ERROR(struct create_body, action, KEEP, action),
-    FIELD(struct create_body, pedantic, CODEC_JSON_T_BOOL, KEEP),
+    FIELD(struct consumer_body, stream_name, CODEC_JSON_T_STRING, KEEP),
+    FIELD_FIXED(struct consumer_body, config, &consumer_config_table),
+    FIELD_ENUM_WITH_ERROR(struct consumer_body, action, KEEP, action),
+    FIELD(struct consumer_body, pedantic, CODEC_JSON_T_BOOL, KEEP),
 };
-static const struct codec_json_table create_table =
-    CODEC_JSON_TABLE("server.CreateConsumerRequest", struct create_body, create_rows);
+const struct codec_json_table consumer_body_table =
+    CODEC_JSON_TABLE("server.CreateConsumerRequest", struct consumer_body, create_rows);
 
 /* Checks that the body agrees with the stream, the consumer name and the optional filter in the subject. If
  * the subject has a consumer name, the configuration takes that name. */
-static enum js_error check_subject(const struct js_call *call, struct create_body *b)
+static enum js_error check_subject(const struct js_call *call, struct consumer_body *b)
 {
     struct consumer_config *c = &b->config;
     bool durable = slice_starts(call->r.subject, SLICE_LIT("$JS.API.CONSUMER.DURABLE."));
@@ -208,7 +201,7 @@ static bool copy_with_settings(struct consumer_config *own, struct consumer_conf
 }
 
 /* Returns whether the consumer gets JS_GRANTED_KEY. A repeated create must match the `existing` one. */
-static bool is_granted(const struct js_call *call, const struct create_body *b,
+static bool is_granted(const struct js_call *call, const struct consumer_body *b,
                        const struct catalog_consumer *existing)
 {
     slice value;
@@ -218,7 +211,8 @@ static bool is_granted(const struct js_call *call, const struct create_body *b,
 }
 
 static enum catalog_verdict put_consumer_in_catalog(struct js_call *call, struct catalog_stream *s,
-                                                    const struct create_body *b, struct catalog_consumer **c)
+                                                    const struct consumer_body *b,
+                                                    struct catalog_consumer **c)
 {
     char name[JS_NAME_MAX + 1 + NAME8];
     struct consumer_config config = b->config;
@@ -275,7 +269,7 @@ static enum js_request_scope create_scope(const struct js_call *call, const stru
 
 void start_consumer_create(struct js_call *call)
 {
-    struct create_body *b = js_body_read(call, &create_table, true);
+    struct consumer_body *b = js_body_read(call, &consumer_body_table, true);
     struct catalog_consumer *c = NULL;
     if (b == NULL || !call_is_ours(call, create_scope(call, &b->config)) || call_admit(call) == NULL)
         return;

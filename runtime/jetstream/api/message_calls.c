@@ -2,6 +2,7 @@
 #include "jetstream/api/api_private.h"
 #include "jetstream/config/get_request.h"
 #include "jetstream/config/fields.h"
+#include "jetstream/consumer/denials.h"
 
 /* Returns whether the request selects one message: by sequence, by time, or as the last of a subject.
  * `next_by_subj` may stand alone or accompany a sequence or a time. */
@@ -48,6 +49,29 @@ void start_msg_get(struct js_call *call)
     call_run(call);
 }
 
+struct found_subject {
+    void *memory;
+    slice subject;
+};
+static const struct codec_json_field found_rows[] = {
+    FIELD(struct found_subject, subject, CODEC_JSON_T_STRING, KEEP)};
+static const struct codec_json_table found_table =
+    CODEC_JSON_TABLE("server.StoredMsg", struct found_subject, found_rows);
+
+/* Writes the message, or only its subject if the request carries a deny entry for that. */
+static void put_message(struct codec_json_writer *w, slice hdr, slice message)
+{
+    struct permissions *denials = hdr.len > 0 ? denials_read(hdr) : NULL;
+    struct found_subject found = {};
+    if (denials == NULL || (js_document_read(&found_table, &found, message, false, &(struct js_failure){}) &&
+                            !permissions_hides_stored(denials, found.subject, SLICE_EMPTY)))
+        codec_json_raw(w, message);
+    else
+        js_message_write(w, &(struct store_msg){.subject = found.subject}, true);
+    js_document_free(&found_table, &found);
+    permissions_unref(denials);
+}
+
 void finish_msg_get(struct js_call *call, const struct js_task_result *answer)
 {
     if (call_failed(call, answer))
@@ -60,7 +84,7 @@ void finish_msg_get(struct js_call *call, const struct js_task_result *answer)
     struct codec_out out;
     struct codec_json_writer w = reply_begin(call, &out);
     codec_json_key(&w, SLICE_LIT("message"));
-    codec_json_raw(&w, answer->object);
+    put_message(&w, call->r.hdr, answer->object);
     reply_end(call, &w);
 }
 

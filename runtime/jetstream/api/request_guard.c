@@ -3,12 +3,13 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "delivery/receivers.h"
+#include "jetstream/api/bodies.h"
 #include "jetstream/api/screen.h"
 #include "jetstream/catalog/captures.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/effects.h"
-#include "jetstream/config/fields.h"
+#include "jetstream/config/get_request.h"
 #include "jetstream/config/stream_traits.h"
 
 #include <midge/subject.h>
@@ -35,6 +36,9 @@ struct judge {
     bool is_blind, has_output, renames;
     slice opened; /* the stored subjects that get a new destination, as a pattern; empty: none */
     struct stream_config present;
+    struct consumer_config consumer; /* the present one that the request names; empty: none is known */
+    /* The request gives that consumer a new effect, or one that takes messages past the user's connection. */
+    bool adds, adds_outlet;
     bool misses_stream; /* The catalog lacks a stream that the check has looked for. */
     size_t steps;
     const struct effect *wanted; /* what is_new looks for */
@@ -53,43 +57,54 @@ enum delivery_capture js_guard_captures(struct delivery_host *h, slice account, 
 
 /* ---- origins ---- */
 
-/* Returns whether the user may publish to all of API + `call` + NAME + `rest` + `filter`, with the origin's
- * name. `api` is empty for the API that gets the request. */
-static bool may_call(const struct judge *j, slice api, const char *call, slice name, const char *rest,
+/* Returns the prefix of the origin's API, without a final dot. */
+static slice api_of(const struct judge *j, const struct stream_source *o)
+{
+    const slice api = o->external.api.len > 0 ? o->external.api : j->call->prefixes[0];
+    return slice_first(api, api.len - (api.len > 0 && api.ptr[api.len - 1] == '.'));
+}
+
+/* Returns whether the user may publish to all of the origin's API + `call` + its name + `rest` + `filter`. */
+static bool may_call(const struct judge *j, const struct stream_source *o, const char *call, const char *rest,
                      slice filter)
 {
-    struct targets_call external = {.prefixes = {api}};
-    if (api.len > 0 && api.ptr[api.len - 1] == '.')
-        external.prefixes[0].len--;
-    const slice parts[] = {slice_str(call), name, slice_str(rest), filter};
-    struct codec_out text = js_out();
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
-        codec_out_put(&text, parts[i]);
-    const bool allowed = codec_out_ok(&text) && targets_may_call(j->check, api.len > 0 ? &external : j->call,
-                                                                 codec_out_slice(&text));
+    const struct targets_call external = {.prefixes = {api_of(j, o)}};
+    struct codec_out text = js_format("%s%.*s%s%.*s", call, LOG_SLICE(o->name), rest, LOG_SLICE(filter));
+    const bool allowed =
+        codec_out_ok(&text) &&
+        targets_may_call(j->check, o->external.api.len > 0 ? &external : j->call, codec_out_slice(&text));
     free(text.ptr);
     return allowed;
 }
 
-/* Returns whether a deny entry closes a way to read the origin. */
-static bool is_fenced_off(const struct judge *j, const struct stream_source *o)
+/* Returns whether `holds` is true of one of the calls for that stream, with or without further tokens. */
+static bool holds_for_a_call(const struct judge *j, slice api, const char *const *calls, slice stream,
+                             bool (*holds)(const struct permissions *, slice pattern))
 {
-    static const char *const ways[][2] = {{"STREAM.MSG.GET", ""},
-                                          {"DIRECT.GET", ""},
-                                          {"DIRECT.GET", ".>"},
-                                          {"CONSUMER.CREATE", ""},
-                                          {"CONSUMER.CREATE", ".>"}};
-    slice api = o->external.api.len > 0 ? o->external.api : j->call->prefixes[0];
-    api = slice_first(api, api.len - (api.len > 0 && api.ptr[api.len - 1] == '.'));
-    bool is_denied = false;
-    for (size_t i = 0; !is_denied && i < sizeof ways / sizeof ways[0]; i++) {
-        struct codec_out way =
-            js_format("%.*s.%s.%.*s%s", LOG_SLICE(api), ways[i][0], LOG_SLICE(o->name), ways[i][1]);
-        is_denied = !codec_out_ok(&way) ||
-                    permissions_find_deny(j->check->permissions, true, codec_out_slice(&way), false).len > 0;
-        free(way.ptr);
+    bool found = false;
+    for (size_t i = 0; !found && calls[i / 2] != NULL; i++) {
+        struct codec_out call = js_format("%.*s.%s.%.*s%s", LOG_SLICE(api), calls[i / 2], LOG_SLICE(stream),
+                                          i % 2 == 0 ? "" : ".>");
+        found = !codec_out_ok(&call) || holds(j->check->permissions, codec_out_slice(&call));
+        free(call.ptr);
     }
-    return is_denied;
+    return found;
+}
+
+/* Returns whether the user may send one of the calls for a stream of the pattern, under any domain. */
+static bool may_send_any(const struct judge *j, const char *const *calls, slice stream)
+{
+    const slice prefixes[] = {SLICE_LIT("$JS.API"), j->call->prefixes[0], j->call->prefixes[1]};
+    bool may = holds_for_a_call(j, SLICE_LIT("$JS.*.API"), calls, stream, permissions_call_some_domain);
+    for (size_t i = 0; !may && i < sizeof prefixes / sizeof prefixes[0]; i++)
+        may =
+            prefixes[i].len > 0 && holds_for_a_call(j, prefixes[i], calls, stream, permissions_publish_some);
+    return may;
+}
+
+static bool has_deny_entry(const struct permissions *p, slice pattern)
+{
+    return permissions_find_deny(p, true, pattern, false).len > 0;
 }
 
 /* Copies the configuration of a local origin, which the caller frees. Returns false if it is unknown. */
@@ -113,15 +128,13 @@ static bool gets_suffice(const struct judge *j, const struct stream_source *o)
  * have their filter in the subject, so permissions can narrow them. */
 static bool may_request_messages(const struct judge *j, const struct stream_source *o, slice filter)
 {
-    const slice api = o->external.api, none = SLICE_EMPTY;
-    if (may_call(j, api, ".CONSUMER.CREATE.", o->name, "", none) ||
-        may_call(j, api, ".CONSUMER.CREATE.", o->name, ".*", none) ||
-        may_call(j, api, ".CONSUMER.DURABLE.CREATE.", o->name, ".*", none) ||
-        may_call(j, api, ".CONSUMER.CREATE.", o->name, ".*.", filter))
+    if (may_call(j, o, ".CONSUMER.CREATE.", "", SLICE_EMPTY) ||
+        may_call(j, o, ".CONSUMER.CREATE.", ".*", SLICE_EMPTY) ||
+        may_call(j, o, ".CONSUMER.DURABLE.CREATE.", ".*", SLICE_EMPTY) ||
+        may_call(j, o, ".CONSUMER.CREATE.", ".*.", filter))
         return true;
-    return (may_call(j, api, ".STREAM.MSG.GET.", o->name, "", none) ||
-            may_call(j, api, ".DIRECT.GET.", o->name, "", none) ||
-            may_call(j, api, ".DIRECT.GET.", o->name, ".", filter)) &&
+    return (may_call(j, o, ".STREAM.MSG.GET.", "", SLICE_EMPTY) ||
+            may_call(j, o, ".DIRECT.GET.", "", SLICE_EMPTY) || may_call(j, o, ".DIRECT.GET.", ".", filter)) &&
            gets_suffice(j, o);
 }
 
@@ -236,6 +249,7 @@ static bool leaves_out_denied(struct judge *j, const char *what, const struct st
 
 #define NEEDS_FILTER "it needs a filter that leaves them out"
 #define NEEDS_USER   "it needs a user without that entry"
+#define NEEDS_INBOX  "its reply subject must begin with _INBOX, or be in reply_subjects and enter no stream"
 
 /* The same for the stream that the request names. */
 static bool may_touch(struct judge *j, const char *what, slice filter, const char *remedy)
@@ -256,17 +270,19 @@ static bool may_consume(struct judge *j, const char *what, const struct consumer
 
 static bool may_copy(const struct judge *j, const struct effect *e)
 {
+    static const char *const reads[] = {"STREAM.MSG.GET", "DIRECT.GET", "CONSUMER.CREATE", NULL};
     struct targets_check *c = j->check;
     const struct stream_source *o = e->origin;
     const bool is_exempt = j->administers && c->reads == TARGETS_DEFAULT;
-    if (!may_request_messages(j, o, e->subject) && (!is_exempt || is_fenced_off(j, o)))
+    if (!may_request_messages(j, o, e->subject) &&
+        (!is_exempt || holds_for_a_call(j, api_of(j, o), reads, o->name, has_deny_entry)))
         return targets_refuse(
             c, e->setting, o->name,
             READS "it needs \"%.*s.CONSUMER.CREATE.%.*s.>\" in publish, and no deny entry for that",
-            LOG_SLICE(o->external.api.len > 0 ? o->external.api : j->call->prefixes[0]), LOG_SLICE(o->name));
+            LOG_SLICE(api_of(j, o)), LOG_SLICE(o->name));
     /* A user who purges a mirror changes what others get from its origin. */
     if (e->is_mirror && permissions_have_grants(c->permissions) &&
-        !may_call(j, o->external.api, ".STREAM.UPDATE.", o->name, "", SLICE_EMPTY))
+        !may_call(j, o, ".STREAM.UPDATE.", "", SLICE_EMPTY))
         return targets_refuse(c, "mirror of", o->name,
                               "with grants, only a user who manages a stream may mirror it");
     return true;
@@ -278,7 +294,7 @@ static bool may_answer(const struct judge *j, const struct effect *e)
 {
     const struct stream_source *o = e->origin;
     return (!o->has_external && !o->has_consumer) || slice_eq(o->name, j->stream) ||
-           may_call(j, SLICE_EMPTY, ".STREAM.UPDATE.", o->name, "", SLICE_EMPTY) ||
+           may_call(j, &(struct stream_source){.name = o->name}, ".STREAM.UPDATE.", "", SLICE_EMPTY) ||
            targets_refuse(
                j->check, e->setting, o->name,
                "hardening.check_targets: the mirror would reply to the gets of the local stream of "
@@ -401,26 +417,6 @@ static bool allows(void *judge, const struct effect *e)
                           READS "a user with deny entries may not store its inboxes");
 }
 
-/* Returns whether no request that the user may send, under any domain, yields a message of the stream. */
-static bool cannot_read_stream(const struct judge *j)
-{
-    static const char *const calls[] = {"STREAM.MSG.GET",  "STREAM.SNAPSHOT",         "DIRECT.GET",
-                                        "CONSUMER.CREATE", "CONSUMER.DURABLE.CREATE", "CONSUMER.MSG.NEXT"};
-    const slice prefixes[] = {SLICE_LIT("$JS.API"), SLICE_LIT("$JS.*.API"), j->call->prefixes[0],
-                              j->call->prefixes[1]};
-    bool can = false;
-    for (size_t p = 0; !can && p < sizeof prefixes / sizeof prefixes[0]; p++) {
-        for (size_t i = 0; !can && prefixes[p].len > 0 && i < 2 * (sizeof calls / sizeof calls[0]); i++) {
-            struct codec_out way = js_format("%.*s.%s.%.*s%s", LOG_SLICE(prefixes[p]), calls[i / 2],
-                                             LOG_SLICE(j->call->stream), i % 2 == 0 ? "" : ".>");
-            can = !codec_out_ok(&way) || (p == 1 ? permissions_call_some_domain : permissions_publish_some)(
-                                             j->check->permissions, codec_out_slice(&way));
-            free(way.ptr);
-        }
-    }
-    return !can;
-}
-
 static bool note_output(void *judge, const struct effect *e)
 {
     struct judge *j = judge;
@@ -434,13 +430,31 @@ static bool note_output(void *judge, const struct effect *e)
 
 /* ---- consumers, gets and pulls ---- */
 
-/* Returns whether the messages on the subject reach only connections, which check them one by one. */
-static bool stays_checked(struct judge *j, slice subject)
+/* Returns whether the messages on the subject reach only connections, which check them one by one. The user's
+ * streams capture none of its inboxes and reply_subjects, but could take any other subject later. */
+static bool stays_checked(struct judge *j, slice subject, bool may_be_taken_later)
 {
     struct catalog *catalog = atomic_load(&j->check->delivery->host->catalog);
-    return slice_starts(subject, SLICE_LIT("_INBOX")) ||
-           ((catalog == NULL || subject.len == 0 || !catalog_stores_subject(catalog, j->account, subject)) &&
+    return subject.len == 0 || slice_starts(subject, SLICE_LIT("_INBOX")) ||
+           ((may_be_taken_later || permissions_name_reply(j->check->permissions, subject)) &&
+            (catalog == NULL || !catalog_stores_subject(catalog, j->account, subject)) &&
             targets_reach_only_clients(j->check, subject));
+}
+
+/* Returns whether the stream or consumer will obey the deny entries that a get or pull carries (screen.h).
+ * An ack does not show in which domain its consumer is. */
+static bool tells_denials(const struct judge *j)
+{
+    return j->catalog != NULL && j->call->kind != TARGETS_CALL_NEXT &&
+           js_screen_tells_denials(j->check->permissions) && !receivers_have_older_member(j->check->delivery);
+}
+
+/* The user could create a stream on the reply subject while its get or pull is under way. */
+static bool is_reply_checked(struct judge *j, slice reply)
+{
+    static const char *const changes[] = {"STREAM.CREATE", "STREAM.UPDATE", "STREAM.RESTORE", NULL};
+    return stays_checked(j, reply, false) ||
+           stays_checked(j, reply, tells_denials(j) || !may_send_any(j, changes, SLICE_LIT("*")));
 }
 
 /* A consumer on the Go server or 0.6.0 makes no surveys (receivers.h). Without explicit acks it finishes
@@ -452,51 +466,42 @@ static bool may_drain(struct judge *j, const struct consumer_config *c)
            may_consume(j, "consumer without explicit acks would lose withheld messages of", c, NEEDS_FILTER);
 }
 
-static bool find_consumer(const struct judge *j, slice name, struct consumer_config *out)
+static bool find_consumer(struct judge *j, slice name)
 {
-    *out = (struct consumer_config){0};
-    return j->catalog != NULL && catalog_copy_consumer(j->catalog, j->account, j->call->stream, name, out);
+    consumer_config_free(&j->consumer);
+    return j->catalog != NULL &&
+           catalog_copy_consumer(j->catalog, j->account, j->call->stream, name, &j->consumer);
 }
 
-/* A stream could take the reply subject of a waiting pull later, so that pull must tell its consumer the deny
- * entries (screen.h). */
+/* The consumer may have messages of its earlier filters pending, which only the carried entries keep back. */
 static bool may_pull(struct judge *j, const struct message *m)
 {
     struct targets_check *c = j->check;
     if (!permissions_deny_reading(c->permissions) || c->leaf_subject.len > 0)
         return true;
-    const bool is_inbox = slice_starts(m->reply, SLICE_LIT("_INBOX")),
-               is_checked =
-                   is_inbox || (targets_is_jetstream_subject(m->subject) &&
-                                js_screen_tells_denials(c->permissions) && stays_checked(j, m->reply)),
-               is_older = j->catalog != NULL &&
-                          receivers_include_older_server(c->delivery, c->principal->account, m->subject);
-    if (is_checked && !is_older)
-        return true;
-    struct consumer_config pulled;
-    const bool exists = find_consumer(j, j->call->rest, &pulled);
-    const bool allowed =
-        is_checked ? !exists || may_drain(j, &pulled)
-                   : may_consume(j, "pull from", &pulled,
-                                 "its reply subject must begin with _INBOX, or the consumer needs a "
-                                 "filter that leaves them out");
-    consumer_config_free(&pulled);
-    return allowed;
+    if (!is_reply_checked(j, m->reply))
+        return tells_denials(j) && find_consumer(j, j->call->rest)
+                   ? may_consume(j, "pull from", &j->consumer, NEEDS_INBOX)
+                   : may_touch(j, "pull from", SLICE_EMPTY, NEEDS_INBOX);
+    return j->catalog == NULL ||
+           !receivers_include_older_server(c->delivery, c->principal->account, m->subject) ||
+           !find_consumer(j, j->call->rest) || may_drain(j, &j->consumer);
 }
 
-/* Returns whether the user may pull from a consumer in another domain or account. */
-static bool may_pull_elsewhere(const struct targets_check *c, slice local, slice in_domain, bool with_imports)
+/* Returns whether the user may send the call through a service import. */
+static bool may_import(const struct targets_check *c, slice call)
 {
-    bool may = permissions_call_some_domain(c->permissions, in_domain);
-    for (size_t i = 0; with_imports && !may && c->share != NULL && i < c->share->service_count; i++) {
+    bool may = false;
+    for (size_t i = 0; !may && c->share != NULL && i < c->share->service_count; i++) {
         const struct service_import *import = &c->share->services[i];
-        may = !import->exporter->account->system && codec_subject_matches(import->subject, local) &&
+        may = !import->exporter->account->system && codec_subject_matches(import->subject, call) &&
               permissions_publish_some(c->permissions, import->local);
     }
     return may;
 }
 
-/* "+NXT" needs the permission to pull. A leaf node names the API of this server by its domain. */
+/* "+NXT" needs the permission to pull. A leaf node names the API of this server by its domain, and a consumer
+ * that is not here may be in any domain or account. */
 static bool may_ask_for_next(struct judge *j)
 {
     struct targets_check *c = j->check;
@@ -505,126 +510,106 @@ static bool may_ask_for_next(struct judge *j)
                          js_format("$JS.API.CONSUMER.MSG.NEXT.%.*s.%.*s", LOG_SLICE(stream), LOG_SLICE(name)),
                      far = js_format("$JS.*.API.CONSUMER.MSG.NEXT.%.*s.%.*s", LOG_SLICE(stream),
                                      LOG_SLICE(name));
-    bool allowed = codec_out_ok(&local) && codec_out_ok(&far);
-    if (allowed && !permissions_publish(c->permissions, NULL, codec_out_slice(&local))) {
-        struct consumer_config found;
-        const bool is_here = find_consumer(j, name, &found);
-        consumer_config_free(&found);
-        allowed = (!is_here || c->leaf_subject.len > 0) &&
-                  may_pull_elsewhere(c, codec_out_slice(&local), codec_out_slice(&far), !is_here);
+    const slice pull = codec_out_ok(&local) && codec_out_ok(&far) ? codec_out_slice(&local) : SLICE_EMPTY;
+    bool allowed = pull.len > 0 && permissions_publish(c->permissions, NULL, pull);
+    if (pull.len > 0 && !allowed) {
+        const bool is_here = find_consumer(j, name);
+        allowed = ((!is_here || c->leaf_subject.len > 0) &&
+                   permissions_call_some_domain(c->permissions, codec_out_slice(&far))) ||
+                  (!is_here && may_import(c, pull));
     }
-    if (!allowed)
-        (void)targets_refuse(c, "+NXT for", name,
-                             READS
-                             "it is a pull, so it needs \"$JS.API.CONSUMER.MSG.NEXT.%.*s.%.*s\" in publish",
-                             LOG_SLICE(stream), LOG_SLICE(name));
+    allowed =
+        allowed || targets_refuse(c, "+NXT for", name, READS "it is a pull, so it needs \"%.*s\" in publish",
+                                  LOG_SLICE(pull));
     free(local.ptr);
     free(far.ptr);
     return allowed;
 }
 
-struct consumer_change {
-    struct judge *judge;
-    const struct consumer_config *old;
-    const struct effect *wanted;
-    bool adds, adds_setting;
-};
-
-static bool differs(void *change, const struct effect *present)
+static bool allows_for_consumer(void *judge, const struct effect *e)
 {
-    return !effect_includes(present, ((struct consumer_change *)change)->wanted);
+    struct judge *j = judge;
+    j->wanted = e;
+    const bool is_added = consumer_effects(&j->consumer, is_new, j);
+    j->adds |= is_added;
+    j->adds_outlet |= is_added && (e->kind != EFFECT_DELIVER || !stays_checked(j, e->subject, false));
+    return (!is_added && j->check->targets != TARGETS_STRICT) || allows(j, e);
 }
 
-static bool allows_for_consumer(void *change, const struct effect *e)
-{
-    struct consumer_change *k = change;
-    k->wanted = e;
-    const bool is_added = consumer_effects(k->old, differs, k);
-    k->adds |= is_added;
-    k->adds_setting |= is_added && e->kind != EFFECT_DELIVER;
-    return (!is_added && k->judge->check->targets != TARGETS_STRICT) || allows(k->judge, e);
-}
-
-/* A watcher has no explicit acks, and so no dead letters or keys, and delivers to the user's inbox. */
-static bool is_watcher(struct judge *j, const struct consumer_config *c)
-{
-    const slice to = c->deliver_subject;
-    return c->ack_policy != CONSUMER_ACK_EXPLICIT &&
-           (to.len == 0 || slice_starts(to, SLICE_LIT("_INBOX")) ||
-            (permissions_name_reply(j->check->permissions, to) && stays_checked(j, to)));
-}
-
-/* An update can send the pending messages of the old filters to its new destinations, also in a second step.
- * A server that cannot see the consumer assumes an update that adds the request's settings. */
+/* A consumer keeps the pending messages of all its earlier filters, so an update that adds an outlet is
+ * judged by the whole stream. A server that cannot see the consumer assumes such an update. */
 static bool may_configure_consumer(struct judge *j, const struct consumer_config *c, bool only_creates)
 {
     const struct permissions *p = j->check->permissions;
     slice rest = j->call->rest, name = c->durable_name.len > 0 ? c->durable_name : c->name;
-    struct consumer_config old;
     if (rest.len > 0)
         codec_subject_token(&rest, &name);
     /* The API gives the consumer of a mirror or source another name. */
-    const bool exists = find_consumer(j, c->sourcing ? SLICE_EMPTY : name, &old),
+    const bool exists = find_consumer(j, c->sourcing ? SLICE_EMPTY : name),
                is_unseen = name.len > 0 && (j->catalog == NULL || c->sourcing);
-    struct consumer_change k = {.judge = j, .old = &old};
-    bool allowed = consumer_effects(c, allows_for_consumer, &k);
-    if (allowed && permissions_deny_reading(p) && !is_watcher(j, c) &&
-        (!exists || k.adds || !consumer_config_same_filters(c, &old)))
-        allowed = may_consume(j, "consumer of", c, NEEDS_FILTER) &&
-                  (only_creates || !(exists || (is_unseen && (k.adds_setting || c->sourcing))) ||
-                   may_consume(j, "update of a consumer of", &old,
-                               "delete the consumer, and send the request with the action \"create\""));
-    consumer_config_free(&old);
+    const bool allowed = consumer_effects(c, allows_for_consumer, j);
+    if (!allowed || !permissions_deny_reading(p))
+        return allowed;
+    /* A watcher has no explicit acks, and so no dead letters or keys, and delivers to the user's inbox. */
+    const bool is_watcher =
+        c->ack_policy != CONSUMER_ACK_EXPLICIT && stays_checked(j, c->deliver_subject, false);
+    if (!is_watcher && (!exists || j->adds || !consumer_config_same_filters(c, &j->consumer)) &&
+        !may_consume(j, "consumer of", c, NEEDS_FILTER))
+        return false;
+    if (!is_watcher && !only_creates && (exists || is_unseen) && (j->adds_outlet || c->sourcing) &&
+        !may_touch(j, "update of a consumer of", SLICE_EMPTY,
+                   "delete the consumer, and send the request with the action \"create\""))
+        return false;
     /* A user who cannot receive on the deliver subject creates the consumer for others. */
-    return allowed && (!permissions_deny_reading(p) || !receivers_have_older_member(j->check->delivery) ||
-                       !codec_subject_is_valid(c->deliver_subject) ||
-                       !permissions_receive(p, c->deliver_subject, c->deliver_group) || may_drain(j, c));
+    return !receivers_have_older_member(j->check->delivery) || !codec_subject_is_valid(c->deliver_subject) ||
+           !permissions_receive(p, c->deliver_subject, c->deliver_group) || may_drain(j, c);
 }
 
 /* ---- requests ---- */
 
-struct consumer_body {
-    void *memory;
-    struct consumer_config config;
-    slice action;
-};
-static const struct codec_json_field consumer_rows[] = {
-    FIELD_FIXED(struct consumer_body, config, &consumer_config_table),
-    FIELD(struct consumer_body, action, CODEC_JSON_T_RAW, KEEP)};
-static const struct codec_json_table consumer_table =
-    CODEC_JSON_TABLE("server.CreateConsumerRequest", struct consumer_body, consumer_rows);
-
-struct snapshot_body {
-    void *memory;
-    slice deliver_subject;
-};
-static const struct codec_json_field snapshot_rows[] = {
-    FIELD(struct snapshot_body, deliver_subject, CODEC_JSON_T_STRING, KEEP)};
-static const struct codec_json_table snapshot_table =
-    CODEC_JSON_TABLE("server.JSApiStreamSnapshotRequest", struct snapshot_body, snapshot_rows);
-
-struct restore_body {
-    struct stream_config config; /* Its `memory` owns the whole body. */
-};
-static const struct codec_json_field restore_rows[] = {
-    FIELD_FIXED(struct restore_body, config, &stream_config_table)};
-static const struct codec_json_table restore_table =
-    CODEC_JSON_TABLE("server.JSApiStreamRestoreRequest", struct restore_body, restore_rows);
-
-struct get_body {
-    void *memory;
-    bool no_hdr;
-};
-static const struct codec_json_field get_rows[] = {FIELD(struct get_body, no_hdr, CODEC_JSON_T_BOOL, KEEP)};
-static const struct codec_json_table get_table =
-    CODEC_JSON_TABLE("server.JSApiMsgGetRequest", struct get_body, get_rows);
-
 union request_body {
-    struct get_body get;
-    struct stream_config stream; /* also that of a restore */
+    struct get_request get;
+    struct stream_config stream;
+    struct restore_body restore;
     struct consumer_body consumer;
     struct snapshot_body snapshot;
 };
+static const struct codec_json_table *const tables[] = {
+    [TARGETS_CALL_CREATE] = &stream_config_table,   [TARGETS_CALL_UPDATE] = &stream_config_table,
+    [TARGETS_CALL_CONSUMER] = &consumer_body_table, [TARGETS_CALL_SNAPSHOT] = &snapshot_body_table,
+    [TARGETS_CALL_RESTORE] = &restore_body_table,   [TARGETS_CALL_DIRECT_GET] = &get_request_table};
+static_assert((int)TARGETS_DEAD_LETTER_MAX == CONSUMER_SETTING_TEXT_MAX);
+
+/* Parses the body into *b, which the caller frees. *out, if it is not NULL, gets what the screen needs. */
+static bool read_body(enum targets_call_kind kind, slice data, union request_body *b,
+                      struct targets_reading *out, struct js_failure *why)
+{
+    struct codec_json_pair room[CONSUMER_SETTINGS];
+    memset(b, 0, sizeof *b);
+    /* The API itself refuses an empty body. */
+    const bool is_read = data.len == 0 || js_document_read(tables[kind], b, data, false, why);
+    if (out == NULL)
+        return is_read;
+    const struct consumer_config c = kind == TARGETS_CALL_CONSUMER ? b->consumer.config
+                                     : kind <= TARGETS_CALL_UPDATE
+                                         ? consumer_settings_of_stream(&b->stream, room)
+                                         : (struct consumer_config){};
+    const struct consumer_settings s = consumer_settings_of(&c);
+    out->body = data.ptr;
+    out->is_bare = kind == TARGETS_CALL_DIRECT_GET && b->get.no_hdr;
+    out->has_settings = consumer_settings_named(&c);
+    out->is_keyed = s.keyed;
+    out->dead_letter_len = s.dead_letter.len;
+    memcpy(out->dead_letter, slice_ptr(s.dead_letter), s.dead_letter.len);
+    return is_read;
+}
+
+void js_guard_read(enum targets_call_kind kind, slice data, struct targets_reading *out)
+{
+    union request_body body;
+    (void)read_body(kind, data, &body, out, &(struct js_failure){}); /* The API reports a parse error. */
+    js_document_free(tables[kind], &body);
+}
 
 /* The strict checks refuse a restore, because the backup's consumers and messages can name any subject. */
 static bool may_restore(const struct judge *j, slice subject)
@@ -647,6 +632,9 @@ static bool may_restore(const struct judge *j, slice subject)
 /* An update that changes an effect can move what the stream holds, or hide that it does. */
 static bool may_configure_stream(struct judge *j, struct stream_config *next, slice subject)
 {
+    static const char *const reads[] = {
+        "STREAM.MSG.GET",          "STREAM.SNAPSHOT",   "DIRECT.GET", "CONSUMER.CREATE",
+        "CONSUMER.DURABLE.CREATE", "CONSUMER.MSG.NEXT", NULL};
     struct targets_check *c = j->check;
     const enum targets_call_kind kind = j->call->kind;
     if (next->name.len == 0)
@@ -659,7 +647,7 @@ static bool may_configure_stream(struct judge *j, struct stream_config *next, sl
         return true;
     /* A backup can bring consumers that deliver to the user. */
     j->is_blind = kind != TARGETS_CALL_RESTORE && c->reads == TARGETS_DEFAULT && !j->administers &&
-                  cannot_read_stream(j);
+                  !may_send_any(j, reads, j->call->stream);
     (void)stream_effects(next, note_output, j); /* It never ends the list. */
     if (j->renames && j->opened.len > 0)
         j->opened = SLICE_LIT(">");
@@ -672,7 +660,7 @@ static bool allows_body(struct judge *j, union request_body *b, const struct mes
 {
     switch (j->call->kind) {
     case TARGETS_CALL_CONSUMER:
-        return may_configure_consumer(j, &b->consumer.config, slice_eq_str(b->consumer.action, "\"create\""));
+        return may_configure_consumer(j, &b->consumer.config, b->consumer.action == ACTION_CREATE);
     case TARGETS_CALL_DIRECT_GET:
         return !b->get.no_hdr ||
                may_touch(j, "no_hdr for", j->call->rest, NEEDS_FILTER " in the request's subject");
@@ -683,16 +671,13 @@ static bool allows_body(struct judge *j, union request_body *b, const struct mes
                                            .setting = "deliver_subject",
                                            .subject = b->snapshot.deliver_subject}));
     default:
-        return may_configure_stream(j, &b->stream, m->subject);
+        return may_configure_stream(
+            j, j->call->kind == TARGETS_CALL_RESTORE ? &b->restore.config : &b->stream, m->subject);
     }
 }
 
 static bool allows_request(struct judge *j, const struct message *m)
 {
-    static const struct codec_json_table *const tables[] = {
-        [TARGETS_CALL_CREATE] = &stream_config_table, [TARGETS_CALL_UPDATE] = &stream_config_table,
-        [TARGETS_CALL_CONSUMER] = &consumer_table,    [TARGETS_CALL_SNAPSHOT] = &snapshot_table,
-        [TARGETS_CALL_RESTORE] = &restore_table,      [TARGETS_CALL_DIRECT_GET] = &get_table};
     struct targets_check *c = j->check;
     const enum targets_call_kind kind = j->call->kind;
     const bool is_strict = c->targets == TARGETS_STRICT || c->reads == TARGETS_STRICT,
@@ -703,17 +688,15 @@ static bool allows_request(struct judge *j, const struct message *m)
         return true;
     if (kind == TARGETS_CALL_PULL || kind == TARGETS_CALL_NEXT)
         return (kind == TARGETS_CALL_PULL || may_ask_for_next(j)) && may_pull(j, m);
-    if (is_get && !stays_checked(j, m->reply) &&
-        !may_touch(j, "get from", j->call->rest, "its reply subject must begin with _INBOX"))
+    if (is_get && !is_reply_checked(j, m->reply) && !may_touch(j, "get from", j->call->rest, NEEDS_INBOX))
         return false;
     if (kind == TARGETS_CALL_GET || (is_get && m->data.len == 0))
         return true;
     j->administers = !is_get && targets_administers(c, j->call);
     union request_body body;
     struct js_failure why = {0};
-    memset(&body, 0, sizeof body);
-    /* The API itself refuses an empty body. */
-    const bool is_read = m->data.len == 0 || js_document_read(tables[kind], &body, m->data, false, &why);
+    const bool is_read =
+        read_body(kind, m->data, &body, c->referral != NULL ? &c->referral->reading : NULL, &why);
     const bool is_no_request = j->call->is_uncertain && !is_strict && why.error == JS_ERR_INVALID_JSON &&
                                memchr(m->data.ptr, '{', m->data.len) == NULL;
     const bool allowed = is_read ? allows_body(j, &body, m)
@@ -751,5 +734,6 @@ bool js_guard_request(struct targets_check *c, const struct targets_call *call, 
     if (!allowed && j.misses_stream)
         explain_missing_stream(&j);
     stream_config_free(&j.present);
+    consumer_config_free(&j.consumer);
     return allowed;
 }

@@ -7,16 +7,19 @@
  * write. A request that was not screened (it entered at a Go server, crossed an import, or was published by a
  * stream) has none there.
  *
- *     a request to create a consumer     the dead-letter subject, if the publisher may use it
- *     a request to restore a stream      a JSON array of the permissions of the publisher and the leaf
- * connections either, when it is refused         "-"
+ *     a request to create a consumer   the dead-letter subject, if the publisher may use it
+ *     a request to restore a stream    a JSON array of the permissions of the publisher and leaf connections
+ *     either, when it is refused       "-"
+ *
+ * The screen takes the settings of a request from the guard (request_guard.h), which parses it.
  *
  * A request to create or update a stream that holds the settings for its consumers is screened like one for a
  * consumer. A redrive or a release is dropped unless its publisher may also pull from the consumer, and get
  * and delete the messages of a stream that it names.
  *
  * The pulls and new consumers of a user with grants get GRANTS_HEADER (account/grants.h). A pull also gets
- * the headers of jetstream/consumer/unfinished.h.
+ * the headers of jetstream/consumer/unfinished.h. A get carries the deny entries in the same way, if a stream
+ * could store its reply or it asks for `no_hdr` (jetstream/consumer/denials.h).
  *
  * MQTT's streams and queues listen below "$MQTT.". A client's message there is dropped if its deny list has
  * the topic, or the API call with the same effect. Where the subject does not tell the topic, any deny list
@@ -33,7 +36,6 @@
 
 struct account;
 struct delivery;
-struct delivery_host;
 struct delivery_publisher;
 struct message;
 struct origin;
@@ -46,7 +48,7 @@ bool js_screen(struct delivery *, struct origin *, struct account *, const struc
                const struct delivery_publisher *, uint32_t *takers);
 /* Returns false for acks, direct gets and puts, which js_screen passes unseen. The subject begins with $. */
 bool js_needs_screen(slice subject);
-/* Returns whether the subscribe deny list, which must exist, is short enough to accompany every pull. */
+/* Returns whether the subscribe deny list, which must exist, is short enough to accompany a get or pull. */
 bool js_screen_tells_denials(const struct permissions *);
 
 /* Both return whether the requester, given by its description, may have the consumer's dead letters published
@@ -54,7 +56,7 @@ bool js_screen_tells_denials(const struct permissions *);
  * permission for the deliver subject, if the request has a record of the permissions. */
 bool js_screen_allows_create(slice requester, slice account, const struct consumer_config *,
                              struct js_failure *);
-bool js_screen_allows_restore(slice requester, struct delivery_host *, struct account *,
+bool js_screen_allows_restore(slice requester, struct delivery *, struct account *,
                               const struct consumer_config *, struct js_failure *);
 
 #endif

@@ -1,6 +1,7 @@
 /* The start and the end of backups and restores (docs/spec/jetstream-api.md 12). */
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/api_private.h"
+#include "jetstream/api/bodies.h"
 #include "jetstream/config/reserved.h"
 #include "jetstream/config/fields.h"
 #include <ctype.h>
@@ -25,16 +26,6 @@ static int64_t clamp(int64_t v, int64_t otherwise, int64_t least, int64_t most)
 /* ------------------------------------------------------------------------------------------------ snapshot
  */
 
-struct snapshot_body {
-    void *memory;
-    slice deliver_subject;
-    bool no_consumers;
-    int64_t chunk_size;
-    int64_t window_size;
-    bool jsck, midge_runs;
-    slice midge_lease, midge_release;
-};
-
 static const struct codec_json_field snapshot_rows[] = {
     FIELD(struct snapshot_body, deliver_subject, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct snapshot_body, no_consumers, CODEC_JSON_T_BOOL, KEEP),
@@ -45,7 +36,7 @@ static const struct codec_json_field snapshot_rows[] = {
     FIELD(struct snapshot_body, midge_lease, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct snapshot_body, midge_release, CODEC_JSON_T_STRING, KEEP),
 };
-static const struct codec_json_table snapshot_table =
+const struct codec_json_table snapshot_body_table =
     CODEC_JSON_TABLE("server.JSApiStreamSnapshotRequest", struct snapshot_body, snapshot_rows);
 
 static bool is_lease_id(slice id)
@@ -65,7 +56,7 @@ void start_stream_snapshot(struct js_call *call)
         return;
     }
     const struct catalog_stream *s = call_need_stream(call);
-    const struct snapshot_body *b = s == NULL ? NULL : js_body_read(call, &snapshot_table, true);
+    const struct snapshot_body *b = s == NULL ? NULL : js_body_read(call, &snapshot_body_table, true);
     if (b == NULL)
         return;
     bool releases = b->midge_release.len > 0;
@@ -126,16 +117,11 @@ void js_api_snapshot_ended(struct js_api *api, const struct js_transfer *t, cons
 /* ------------------------------------------------------------------------------------------------- restore
  */
 
-struct restore_body {
-    struct stream_config config; /* It must be first, because its `memory` owns the whole parsed body. */
-    slice state;                 /* Only its size is used. The stream gets the state inside the backup. */
-};
-
 static const struct codec_json_field restore_rows[] = {
     FIELD_FIXED(struct restore_body, config, &stream_config_table),
     FIELD(struct restore_body, state, CODEC_JSON_T_RAW, KEEP),
 };
-static const struct codec_json_table restore_table =
+const struct codec_json_table restore_body_table =
     CODEC_JSON_TABLE("server.JSApiStreamRestoreRequest", struct restore_body, restore_rows);
 
 struct announced_state {
@@ -194,7 +180,7 @@ void start_stream_restore(struct js_call *call)
         call_fail(call, JS_ERR_BAD_REQUEST);
         return;
     }
-    struct restore_body *b = js_body_read(call, &restore_table, true);
+    struct restore_body *b = js_body_read(call, &restore_body_table, true);
     if (b == NULL)
         return;
     uint64_t bytes = announced_bytes(b->state); /* The catalog takes the body's memory, and may free it. */

@@ -101,9 +101,11 @@ static inline enum consumer_verdict deliver_to_sink(const struct consumer *c, co
             : CONSUMER_TAKEN;
     if (v != CONSUMER_TAKEN)
         return v;
-    return r != NULL && r->denied.len > 0 && !r->is_checked && deny_entry_of(r, m->subject).len > 0
-               ? CONSUMER_FORBIDDEN
-               : c->sink->deliver(c->ctx, &out);
+    if (r == NULL || r->denied.len == 0 || r->is_checked || deny_entry_of(r, m->subject).len == 0)
+        return c->sink->deliver(c->ctx, &out);
+    if (c->sink->survey != NULL) /* It only counts a message without `to` (unfinished.h). */
+        (void)c->sink->survey(c->ctx, &(struct consumer_message){.subject = m->subject, .seq = m->seq}, 0);
+    return CONSUMER_FORBIDDEN;
 }
 
 static enum sent push(struct consumer *c, const struct candidate *m, const struct store_msg *msg, slice reply,

@@ -18,7 +18,8 @@
 
 /* The server of a requester, and each leaf connection on the way, adds one such header for each entry of its
  * subscribe deny list. The list omits the subjects that they match. A client's pull for messages has the
- * headers too, unless its list is long, and the consumer then sends it no message that they cover. */
+ * headers too, unless its list is long, and the consumer then sends it no message that they cover. It
+ * passes such a message to its sink's `survey` with an empty `to`, so that the owner can count it. */
 #define UNFINISHED_DENIED_HEADER "Midge-Denied"
 /* A worker's server adds this header, with the value "CID SERVER ID", to a pull for another server. ID is the
  * beginning of the server's ID, because a server that has restarted uses its connection IDs again. */

@@ -9,6 +9,7 @@
 #include "store/tail.h"
 
 #include "jetstream/config/get_request.h"
+#include "jetstream/consumer/denials.h"
 #include "jetstream/stream/direct_stale.h"
 #include "jetstream/stream/expansion.h"
 
@@ -60,6 +61,7 @@ struct direct_get {
     struct long_task task;
     struct stream *stream;
     struct get_request request;
+    struct permissions *denials; /* denials.h, or NULL */
     enum step step;
     /* A reply is queued until its data is durable, so all later replies must be queued after it. */
     bool queued;
@@ -140,6 +142,13 @@ static void send_status(struct stream *s, struct direct_get *g, const char *stat
 static bool send_message(struct stream *s, struct direct_get *g, const struct store_msg *m, bool several)
 {
     struct codec_out *out = &s->copy_hdr;
+    struct store_msg emptied;
+    const bool is_denied =
+        g->denials != NULL && permissions_hides_stored(g->denials, m->subject, SLICE_EMPTY);
+    if (is_denied) {
+        emptied = (struct store_msg){.subject = m->subject, .seq = m->seq, .ts = m->ts};
+        m = &emptied;
+    }
     out->len = 0;
     headers_of_copy(out, s->config.name, m);
     if (several) {
@@ -149,7 +158,7 @@ static bool send_message(struct stream *s, struct direct_get *g, const struct st
     if (g->stale)
         codec_out_put(out, slice_str(stale_line(g)));
     codec_headers_end(out);
-    bool bare = g->request.no_hdr && g->request.multi_last.count == 0;
+    bool bare = g->request.no_hdr && g->request.multi_last.count == 0 && !is_denied;
     if (!bare && !codec_out_ok(out)) {
         send_status(s, g, "500 no memory");
         return true;
@@ -390,6 +399,8 @@ static void free_get(struct long_task *task)
         expansion_free(&g->expansion);
     if (g->request.memory != NULL)
         js_document_free(&get_request_table, &g->request);
+    if (g->denials != NULL)
+        permissions_unref(g->denials);
     free(g);
 }
 
@@ -481,6 +492,8 @@ void stream_direct_get_from(struct stream *s, const struct stream_message *m, co
         memcpy(g->reply + g->reply_len, subject->ptr, subject->len);
         g->request.last_by_subj = slice_make(g->reply + g->reply_len, subject->len);
     }
+    if (m->hdr.len > 0)
+        g->denials = denials_read(m->hdr);
     g->seq = g->request.seq;
     stream_start_task(s, &g->task, now);
 }

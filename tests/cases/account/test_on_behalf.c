@@ -649,13 +649,13 @@ static void test_a_deny_entry_covers_the_streams_of_another_server(void)
         token_format(
             "listen: \"10.0.0.2:4222\"\nleafnodes { remotes: [{url: \"nats://admin:p@10.0.0.1:7422\", "
             "account: A}] }\ndefault_js_domain { A: hub }\n" ACCOUNT("", "permissions {%s}"),
-            quoted(CLERK)));
+            quoted(CLERK ", reply_subjects: in")));
     fill_hr(log_in("admin"));
     struct sim_client *c = connect_to(site, "\"user\":\"u\",\"pass\":\"p\"");
     for (int i = 0; i < 8; i++) /* Their replies can form a run. */
         sim_client_send(c, "SUB in 1\r\nPUB $JS.API.DIRECT.GET.HR.hr.pay.1 in 0\r\n\r\n");
     sim_server_run(server, SECOND);
-    CU_ASSERT_EQUAL(sim_client_count(c, "NATS/1.0 403"), 8);
+    CU_ASSERT_EQUAL(sim_client_count(c, "NATS/1.0 403 Permissions Violation: subscribe has"), 8);
     CU_ASSERT(has(api(c, "STREAM.MSG.GET.HR", "{'seq':1}"), "\"code\":403"));
     CU_ASSERT(has(api(c, "DIRECT.GET.HR", "{'seq':2,'no_hdr':true}"), REFUSED));
     end();
@@ -725,6 +725,115 @@ static void test_a_get_of_denied_subjects_enters_no_stream(void)
     CU_ASSERT(has(api(admin, "STREAM.INFO.BOX", ""), "\"messages\":0"));
     CU_ASSERT_FALSE(has(request(c, "$JS.API.DIRECT.GET.HR.hr.news", "box", "", ""), REFUSED));
     CU_ASSERT(has(api(admin, "STREAM.INFO.BOX", ""), "\"messages\":1"));
+    end();
+}
+
+/* The guard cannot see the stream yet, so the one that answers must keep the message back. */
+static void test_a_stream_that_is_being_created_stores_no_denied_reply(void)
+{
+    static const char *const gets[][2] = {{"STREAM.MSG.GET", "{'seq':1}"},
+                                          {"DIRECT.GET", "{'seq':1}"},
+                                          {"DIRECT.GET", "{'seq':1,'batch':9999}"},
+                                          {"DIRECT.GET", "{'multi_last':['hr.>']}"}};
+    const char *box = "{\"name\":\"BOX\",\"subjects\":[\"box\"],\"no_ack\":true,\"storage\":\"memory\"}";
+    uint64_t stored = 0;
+    for (size_t i = 0; i < COUNT(gets); i++) {
+        start(config_with(DEFAULT, CLERK));
+        struct sim_client *admin = log_in("admin"), *c = log_in("u");
+        add_stream(admin, "HR", ",'subjects':['hr.>'],'allow_direct':true");
+        for (int k = 0; k < (i == 2 ? 2000 : 1); k++)
+            sim_client_send(admin, "PUB hr.pay.1 6\r\nsecret\r\n");
+        sim_client_send(admin, "SUB box 7\r\n");
+        sim_server_run(server, SECOND);
+        sim_client_send(c, "PUB $JS.API.%s.HR box %zu\r\n%s\r\nPUB $JS.API.STREAM.CREATE.BOX %zu\r\n%s\r\n",
+                        gets[i][0], strlen(gets[i][1]), quoted(gets[i][1]), strlen(box), box);
+        sim_server_run(server, SECOND);
+        const char *sent = sim_client_sync(admin);
+        CU_ASSERT(has(sent, "hr.pay.1") && !has(sent, "secret") && !has(sent, "c2VjcmV0"));
+        stored += !has(api(admin, "STREAM.INFO.BOX", ""), "\"messages\":0,");
+        end();
+    }
+    CU_ASSERT(stored > 0);
+}
+
+static void test_a_get_cannot_spoil_the_deny_entries_that_it_carries(void)
+{
+    start(config_with(DEFAULT, CLERK));
+    struct sim_client *admin = log_in("admin"), *c = log_in("u");
+    fill_hr(admin);
+    sim_client_send(admin, "SUB mine 7\r\n");
+    sim_client_sync(admin);
+    sim_client_send(c, "SUB mine 7\r\n");
+    CU_ASSERT(
+        has(request(c, "$JS.API.DIRECT.GET.HR", "mine", "Midge-Denied: a..b\r\n", "{\"seq\":1}"), " 403 "));
+    CU_ASSERT(has(request(c, "$JS.API.STREAM.MSG.GET.HR", "mine", "", "{\"seq\":1}"), "\"code\":403"));
+    CU_ASSERT(has(request(c, "$JS.API.STREAM.MSG.GET.HR", "mine", "", "{\"seq\":2}"), "cGFydHk="));
+    const char *sent = sim_client_sync(admin);
+    CU_ASSERT(occurrences(sent, "MSG mine") == 3 && !has(sent, "secret") && !has(sent, "c2VjcmV0"));
+    end();
+}
+
+/* A server of another domain may be one that ignores the deny entries of a get or pull. */
+static void test_a_reply_from_another_domain_needs_a_subject_that_the_user_cannot_store(void)
+{
+    static const struct {
+        const char *permissions;
+        bool is_allowed;
+    } rows[] = {{CLERK, false},
+                {CLERK ", reply_subjects: in", true},
+                {CLERK ", publish: ['$JS.hub.API.DIRECT.GET.>', '$JS.hub.API.CONSUMER.MSG.NEXT.>']", true}};
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        start(config_with(DEFAULT, rows[i].permissions));
+        struct sim_client *c = log_in("u");
+        static const char *const calls[] = {"DIRECT.GET.HR", "CONSUMER.MSG.NEXT.HR.c"};
+        for (size_t k = 0; k < COUNT(calls); k++)
+            CU_ASSERT_EQUAL(has(request(c, text_of("$JS.hub.API.%s", calls[k]), "in", "", "{}"),
+                                "or be in reply_subjects"),
+                            !rows[i].is_allowed);
+        CU_ASSERT_FALSE(has(request(c, "$JS.hub.API.DIRECT.GET.HR.hr.news", "in", "", ""), REFUSED));
+        end();
+    }
+}
+
+static void test_no_hdr_shows_no_message_of_a_former_subject(void)
+{
+    start(config_with(DEFAULT, CLERK));
+    struct sim_client *admin = log_in("admin"), *c = log_in("u");
+    fill_hr(admin);
+    CU_ASSERT(has(api(admin, "STREAM.UPDATE.HR", "{'name':'HR','subjects':['hr.news'],'allow_direct':true}"),
+                  "\"state\""));
+    CU_ASSERT(has(api(c, "DIRECT.GET.HR", "{'seq':2,'no_hdr':true}"), "party"));
+    const char *got = api(c, "DIRECT.GET.HR", "{'seq':1,'no_hdr':true}");
+    CU_ASSERT(has(got, "NATS/1.0 403") && !has(got, "secret"));
+    end();
+}
+
+/* The consumer may have messages pending that an administrator's earlier filter has let in. */
+static void test_an_update_gives_no_consumer_of_a_mixed_stream_an_outlet(void)
+{
+#define NEWS(api, action, more)                                                                            \
+    api ".CONSUMER.CREATE.HR.c", "{'stream_name':'HR','action':'" action "','config':{'durable_name':'c'," \
+                                 "'ack_policy':'explicit','filter_subject':'hr.news'" more "}}"
+    static const struct {
+        const char *subject, *body;
+        bool is_allowed;
+    } rows[] = {
+        {NEWS("$JS.API", "", ",'deliver_subject':'first'"), true},
+        {NEWS("$JS.API", "", ",'deliver_subject':'first','max_deliver':3"), true},
+        {NEWS("$JS.API", "", ",'deliver_subject':'first','metadata':{'midge.dead_letter':'dead'}"), false},
+        {NEWS("$JS.API", "", ",'deliver_subject':'second'"), false},
+        {NEWS("$JS.API", "", ",'deliver_subject':'_INBOX.again'"), true},
+        {NEWS("$JS.far.API", "", ",'deliver_subject':'second'"), false},
+        {NEWS("$JS.far.API", "create", ",'deliver_subject':'second'"), true},
+        {NEWS("$JS.far.API", "", ",'deliver_subject':'_INBOX.again'"), true},
+        {NEWS("$JS.far.API", "", ""), true}};
+    start(config_with(DEFAULT, CLERK));
+    fill_hr(log_in("admin"));
+    struct sim_client *c = log_in("u");
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        const char *got = request(c, rows[i].subject, "_INBOX.r", "", quoted(rows[i].body));
+        CU_ASSERT(rows[i].is_allowed ? !has(got, REFUSED) : has(got, "update of a consumer of"));
+    }
     end();
 }
 
@@ -902,6 +1011,16 @@ static void test_a_withheld_job_is_shown_on_every_server(void)
     end();
 }
 
+static uint64_t withheld_in(const char *name)
+{
+    const struct account *a =
+        accounts_find(accounts_now(&sim_server_core(server)->host.accounts), slice_str(name));
+    uint64_t count = 0;
+    for (unsigned slot = 0; slot < a->slots; slot++)
+        count += a->cells[slot].withheld;
+    return count;
+}
+
 static void test_a_later_stream_takes_no_denied_message_of_a_waiting_pull(void)
 {
     start(config_with(DEFAULT, WORKER));
@@ -913,6 +1032,7 @@ static void test_a_later_stream_takes_no_denied_message_of_a_waiting_pull(void)
     sim_client_send(admin, "PUB A.secret 0\r\n\r\nPUB A.open 0\r\n\r\n");
     sim_server_run(server, SECOND);
     CU_ASSERT(has(api(admin, "STREAM.INFO.LATER", ""), "\"messages\":1,"));
+    CU_ASSERT_EQUAL(withheld_in("A"), 1);
     end();
 }
 
@@ -1255,6 +1375,11 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_schedule_keeps_to_the_lists),
     UNIT_TEST(test_a_refused_request_gets_an_api_error),
     UNIT_TEST(test_a_get_of_denied_subjects_enters_no_stream),
+    UNIT_TEST(test_a_stream_that_is_being_created_stores_no_denied_reply),
+    UNIT_TEST(test_a_get_cannot_spoil_the_deny_entries_that_it_carries),
+    UNIT_TEST(test_a_reply_from_another_domain_needs_a_subject_that_the_user_cannot_store),
+    UNIT_TEST(test_no_hdr_shows_no_message_of_a_former_subject),
+    UNIT_TEST(test_an_update_gives_no_consumer_of_a_mixed_stream_an_outlet),
     UNIT_TEST(test_an_entry_for_the_servers_subjects_costs_nothing),
     UNIT_TEST(test_the_next_message_by_an_ack_is_a_pull),
     UNIT_TEST(test_a_rehearsal_reports_each_finding_once),

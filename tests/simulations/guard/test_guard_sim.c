@@ -10,6 +10,7 @@
 #include "jetstream/api/request_guard.h"
 #include "jetstream/api/screen.h"
 #include "jetstream/config/effects.h"
+#include "jetstream/consumer/denials.h"
 #include "jetstream/config/metadata.h"
 #include "simulations/guard/guard_sim.h"
 #include "unit.h"
@@ -180,11 +181,11 @@ enum get_reply __wrap_get_reply_judge(const struct permissions *p, const struct 
 }
 
 WRAP(js_screen_allows_restore);
-bool __wrap_js_screen_allows_restore(slice requester, struct delivery_host *h, struct account *a,
+bool __wrap_js_screen_allows_restore(slice requester, struct delivery *d, struct account *a,
                                      const struct consumer_config *c, struct js_failure *f)
 {
     return bug == RESTORED_CONSUMERS_DELIVER_ANYWHERE ||
-           __real_js_screen_allows_restore(requester, h, a, c, f);
+           __real_js_screen_allows_restore(requester, d, a, c, f);
 }
 
 WRAP(receivers_announce_denials);
@@ -238,6 +239,12 @@ bool __wrap_permissions_hides_stored(const struct permissions *p, slice subject,
 {
     return bug == MQTT_STREAMS_IGNORE_TOPICS ? !permissions_deliver(p, subject, queue)
                                              : __real_permissions_hides_stored(p, subject, queue);
+}
+
+WRAP(denials_read);
+struct permissions *__wrap_denials_read(slice hdr)
+{
+    return bug == GETS_ENTER_STREAMS ? NULL : __real_denials_read(hdr);
 }
 
 WRAP(permissions_is_one_inbox);

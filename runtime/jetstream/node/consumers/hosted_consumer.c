@@ -95,6 +95,10 @@ static enum consumer_verdict survey(void *ctx, const struct consumer_message *m,
     static const struct origin from = {.from = FROM_INTERNAL};
     struct hosted_consumer *c = ctx;
     struct delivery *d = c->stream->shard->delivery;
+    if (m->to.len == 0) { /* The deny entries of a pull have kept the message (unfinished.h). */
+        atomic_fetch_add_explicit(&c->stream->account->cells[d->slot].withheld, 1, memory_order_relaxed);
+        return CONSUMER_FORBIDDEN;
+    }
     if (!receivers_may_deny(d))
         return CONSUMER_TAKEN;
     struct survey s = {.stored = m->subject, .seq = m->seq, .since = since};

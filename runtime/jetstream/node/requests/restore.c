@@ -351,14 +351,13 @@ static void check_settings(struct js_restore *r, const struct found_consumer *co
                            struct js_failure *why)
 {
     struct account *a = r->account->account;
+    struct delivery *d = delivery_on(r->node->options.delivery, r->node->api_loop);
     struct codec_json_pair room[CONSUMER_SETTINGS];
     const struct consumer_config inherited = consumer_settings_of_stream(&r->config, room);
     if (why->error == JS_OK)
-        (void)js_screen_allows_restore(codec_out_slice(&r->client), r->node->options.delivery, a, &inherited,
-                                       why);
+        (void)js_screen_allows_restore(codec_out_slice(&r->client), d, a, &inherited, why);
     for (const struct found_consumer *f = consumers; f != NULL && why->error == JS_OK; f = f->next)
-        (void)js_screen_allows_restore(codec_out_slice(&r->client), r->node->options.delivery, a, &f->config,
-                                       why);
+        (void)js_screen_allows_restore(codec_out_slice(&r->client), d, a, &f->config, why);
     if (why->error == JS_OK)
         report(r, JS_RESTORE_UNPACKED, consumers, why);
 }
