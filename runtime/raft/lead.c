@@ -31,19 +31,25 @@ size_t raft_batches(const struct raft_entry *entries, size_t count)
     return batches;
 }
 
+struct raft_msg raft_next_append(const struct raft *r, const struct raft_entry *entries, size_t count)
+{
+    struct raft_pos end = raft_end(r);
+    return (struct raft_msg){.type = RAFT_MSG_APPEND,
+                             .append = {.leader = r->cfg.id,
+                                        .term = r->term,
+                                        .commit = r->commit,
+                                        .pterm = end.term,
+                                        .pindex = end.index,
+                                        .entries = entries,
+                                        .count = count}};
+}
+
 /* "If command received from client: append entry to local log." The copy goes out at once: the followers'
  * disks work while ours does. */
 uint64_t raft_append_own(struct raft *r, const struct raft_entry *entries, size_t count)
 {
     struct raft_pos end = raft_end(r);
-    struct raft_msg msg = {.type = RAFT_MSG_APPEND,
-                           .append = {.leader = r->cfg.id,
-                                      .term = r->term,
-                                      .commit = r->commit,
-                                      .pterm = end.term,
-                                      .pindex = end.index,
-                                      .entries = entries,
-                                      .count = count}};
+    struct raft_msg msg = raft_next_append(r, entries, count);
     struct raft_effect *f = raft_emit(r, RAFT_DO_APPEND);
     f->index = end.index + 1;
     f->msg = msg;

@@ -397,11 +397,14 @@ static int save_commit(struct raft_node *n)
     return rc;
 }
 
-/* After a failed write nothing is sent, stored or applied. But the host must still learn what we no longer
- * listen to and that we no longer lead, or it would be wrong about both when the node is reopened. */
+/* After a failed write nothing is promised, stored or applied. But the host must still learn what we no
+ * longer listen to and that we no longer lead, or it would be wrong about both when the node is reopened.
+ * A leader's new entries are still sent, because followers take a transfer only if they have all before it.
+ */
 static bool survives_error(const struct raft_effect *f)
 {
     return f->type == RAFT_DO_UNSUBSCRIBE ||
+           (f->type == RAFT_DO_SEND && f->to.place == RAFT_TO_APPEND && f->msg.append.count > 0) ||
            (f->type == RAFT_DO_NOTIFY &&
             (f->note == RAFT_NOTE_NOT_LEADER || f->note == RAFT_NOTE_LEADER_LOST));
 }

@@ -318,6 +318,8 @@ bool raft_streaming(const struct raft *r);
 enum raft_rc raft_propose(struct raft *r, uint64_t term, const struct raft_entry *entries, size_t count,
                           uint64_t *index);
 size_t raft_batches(const struct raft_entry *entries, size_t count);
+/* Returns the leader's message with the entries that follow its log. */
+struct raft_msg raft_next_append(const struct raft *r, const struct raft_entry *entries, size_t count);
 uint64_t raft_append_own(struct raft *r, const struct raft_entry *entries, size_t count);
 void raft_append_peer_state(struct raft *r, uint32_t size);
 void raft_heartbeat(struct raft *r);
@@ -372,6 +374,8 @@ void raft_damaged(struct raft *r, uint64_t index);
 enum raft_rc raft_hand_over(struct raft *r, const struct raft_peers *to);
 enum raft_rc raft_step_down(struct raft *r, raft_id preferred, const struct raft_peers *online);
 void raft_transfer_and_leave(struct raft *r);
+/* Names a successor for a leader that closes. */
+void raft_transfer_unstored(struct raft *r);
 void raft_take_transfer(struct raft *r, raft_id to);
 
 /* ---- doubt.c */

@@ -154,11 +154,13 @@ void raft_become_leader(struct raft *r)
     r->noop = r->log.last;
 }
 
-/* After a write error nothing that this member says could be trusted. */
+/* After a write error no vote or acknowledgement of this member could be trusted. */
 void raft_close(struct raft *r)
 {
     if (r->role == RAFT_CLOSED)
         return;
+    if (r->role == RAFT_LEADER)
+        raft_transfer_unstored(r);
     raft_become_follower(r, 0);
     raft_catchup_cancel(r);
     raft_subscribe(r, r->vote_inbox, false);

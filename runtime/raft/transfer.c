@@ -41,20 +41,36 @@ static raft_id choose(struct raft *r, raft_id preferred, const struct raft_peers
     return best == NULL ? 0 : best->id;
 }
 
+static const struct raft_entry *transfer_entry(struct raft *r, raft_id to)
+{
+    assert(r->own_count < r->own_cap);
+    struct raft_entry *own = &r->own[r->own_count++];
+    *own = (struct raft_entry){RAFT_LEADER_TRANSFER, raft_arena(r, &to, sizeof to)};
+    return own;
+}
+
 enum raft_rc raft_step_down(struct raft *r, raft_id preferred, const struct raft_peers *known)
 {
     if (r->role != RAFT_LEADER)
         return RAFT_NOT_LEADER;
     raft_id to = choose(r, preferred, known);
     if (to != 0) {
-        assert(r->own_count < r->own_cap);
-        struct raft_entry *own = &r->own[r->own_count++];
-        *own = (struct raft_entry){RAFT_LEADER_TRANSFER, raft_arena(r, &to, sizeof to)};
-        raft_append_own(r, own, 1);
+        raft_append_own(r, transfer_entry(r, to), 1);
         r->in_sync_at = r->now;
     }
     raft_become_follower(r, 0);
     return RAFT_OK;
+}
+
+/* The entry is only sent, because the log takes no more. That is as if the leader had crashed before its own
+ * write. */
+void raft_transfer_unstored(struct raft *r)
+{
+    const raft_id to = choose(r, 0, &(struct raft_peers){});
+    if (to == 0)
+        return;
+    const struct raft_msg msg = raft_next_append(r, transfer_entry(r, to), 1);
+    raft_send(r, RAFT_AT(RAFT_TO_APPEND), r->append_inbox, &msg);
 }
 
 enum raft_rc raft_hand_over(struct raft *r, const struct raft_peers *to)

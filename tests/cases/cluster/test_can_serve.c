@@ -5,6 +5,8 @@
 #include "sim/sim_disk.h"
 #include "unit.h"
 
+#include <errno.h>
+
 #define NEED CU_ASSERT_TRUE_FATAL
 
 enum { SICK = 2, CONSUMERS = 8 };
@@ -146,11 +148,28 @@ static void the_lead_stays_when_all_disks_are_slow(void)
     rig_close(r);
 }
 
-/* A leader whose log has closed cannot hand over, so the others wait for their election timeout. With about
- * one seed in twelve, that ends after these ten seconds. */
+/* The write that closes the log is that of a message, or of the transfer itself. No follower waits for its
+ * election timeout. */
+static void a_leader_whose_log_closes_hands_over(void)
+{
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        open_led_by_sick(seed);
+        sim_disk_fail(sim_server_disk(r->servers[SICK]),
+                      (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .error = -EIO});
+        if (seed % 2 == 0)
+            (void)publishes();
+        else
+            rig_request(r, 0, false, "$JS.API.STREAM.LEADER.STEPDOWN.S", "", RIG_SECOND);
+        rig_run(r, RIG_SECOND);
+        CU_ASSERT_TRUE(is_healthy_one(stream_leader()));
+        CU_ASSERT_TRUE(publishes());
+        rig_close(r);
+    }
+}
+
 static void one_full_disk_refuses_nothing(void)
 {
-    open_led_by_sick(2);
+    open_led_by_sick(1);
     keep_full(10);
     CU_ASSERT_TRUE(is_healthy_one(stream_leader()) && is_healthy_one(consumer_leader("W")));
     CU_ASSERT_TRUE(publishes());
@@ -276,6 +295,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_leader_with_a_hung_disk_gives_way),
     UNIT_TEST(a_follower_with_a_hung_disk_stops_nobody),
     UNIT_TEST(the_lead_stays_when_all_disks_are_slow),
+    UNIT_TEST(a_leader_whose_log_closes_hands_over),
     UNIT_TEST(one_full_disk_refuses_nothing),
     UNIT_TEST(a_purge_frees_three_full_disks),
     UNIT_TEST(consumers_avoid_a_replica_that_catches_up),

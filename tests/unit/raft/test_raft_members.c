@@ -671,6 +671,9 @@ static void after_a_write_error_a_member_is_silent(void)
     probe_step(p, (struct raft_event){.type = RAFT_EV_DISK_FAILED});
     CU_ASSERT(probe_status(p).role == RAFT_CLOSED && probe_note(p, RAFT_NOTE_CLOSED) != NULL);
     CU_ASSERT(p->deadline == INT64_MAX);
+    const struct raft_effect *last = probe_sent(p, RAFT_MSG_APPEND);
+    CU_ASSERT(last != NULL && last->msg.append.entries[0].type == RAFT_LEADER_TRANSFER);
+    CU_ASSERT(probe_count(p, RAFT_DO_SEND) == 1 && probe_count(p, RAFT_DO_APPEND) == 0);
     probe_vote_request(p, 9, 9, 9, 'B');
     CU_ASSERT(p->count == 0 && p->rc == RAFT_WRITE_ERROR);
     CU_ASSERT(probe_propose(p, 1) == RAFT_WRITE_ERROR && p->count == 0);
