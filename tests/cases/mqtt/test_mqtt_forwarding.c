@@ -1,4 +1,6 @@
 /* Stored MQTT messages reach the sessions of other domains and accounts through forwarding queues. */
+#include "jetstream/mqtt_queues/queues_private.h"
+
 #include "mqtt_rig.h"
 
 #define STORE(more) "jetstream { store_dir: \"/data\", max_mem: 64M, " more " }\n"
@@ -118,6 +120,45 @@ static void a_queue_for_an_absent_domain_gives_way_to_the_site(void)
         sim_server_run(servers[0], SECOND / 10);
     }
     CU_ASSERT(has_logged("the queue for") && has_logged("domain hub"));
+    end();
+}
+
+/* While the limits are applied, each forwarding queue seems larger by this many bytes. */
+static uint64_t pretended_bytes;
+static unsigned pretences;
+
+// NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker chooses these names
+enum store_rc __real_queue_trim(struct queues *, struct queue *);
+enum store_rc __wrap_queue_trim(struct queues *, struct queue *);
+
+enum store_rc __wrap_queue_trim(struct queues *t, struct queue *q)
+{
+    const uint64_t more = queue_forwards(q) && q->listed > 0 ? pretended_bytes : 0;
+    pretences += more > 0;
+    q->listed_bytes += more;
+    const enum store_rc rc = __real_queue_trim(t, q);
+    q->listed_bytes -= more;
+    return rc;
+}
+// NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
+
+static void a_forwarding_queue_has_no_limit_of_its_own(void)
+{
+    add_server("", JETSTREAM HUB);
+    add_server("", SITE("one"));
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(1, 'p', false);
+    run(5);
+    silence_link(1, true);
+    pretended_bytes = UINT64_C(8) << 30;
+    for (char byte = '1'; byte <= '3'; byte++) {
+        send_as(c, 1, byte);
+        run(1);
+    }
+    replace_link(1);
+    pretended_bytes = 0;
+    CU_ASSERT(pretences > 0 && receives(log_in(0, 's', true), "123"));
+    CU_ASSERT_FALSE(has_logged("the queue for"));
     end();
 }
 
@@ -1090,6 +1131,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(messages_from_an_outage_arrive_once_and_in_order),
     UNIT_TEST(a_new_leader_goes_on_forwarding_and_following),
     UNIT_TEST(a_queue_for_an_absent_domain_gives_way_to_the_site),
+    UNIT_TEST(a_forwarding_queue_has_no_limit_of_its_own),
     UNIT_TEST(a_mapping_beyond_a_leaf_link_keeps_the_qos),
     UNIT_TEST(a_republished_message_keeps_the_qos),
     UNIT_TEST(an_import_keeps_the_qos),
