@@ -77,7 +77,7 @@ class Client:
     def __init__(self, server):
         self.socket = socket.create_connection(("127.0.0.1", server.ports["nats"]), WAIT)
         self.input = self.socket.makefile("rb")
-        self.socket.sendall(CONNECT + b"SUB quiet 1\r\n")
+        self.socket.sendall(CONNECT.replace(b"}", b',"no_responders":true}') + b"SUB quiet 1\r\n")
 
     def request(self, subject, body=b""):
         """Returns the JSON of the reply, or an error for a status."""
@@ -157,10 +157,10 @@ class Flood:
             while ready.poll(0) and time.monotonic() < self.end and peer.recv(1 << 20):
                 pass
 
-    def requests(self, make, burst=200, reads=True, bursts=None):
+    def requests(self, make, burst=200, reads=True):
         """Sends bursts of make(n) over one connection, and over another one if the server closes that."""
         peer, numbers = None, itertools.count()
-        for _ in self.turns(bursts):
+        for _ in self.turns():
             peer = peer or self.connect("nats", CONNECT + b"SUB r 1\r\n")
             if not self.send(peer, b"".join(make(next(numbers)) for _ in range(burst))):
                 peer = None
@@ -262,11 +262,15 @@ def lists(f):
 
 
 def subject_lists(f):
-    f.requests(lambda _: pub(f"{API}STREAM.INFO.WIDE", {"subjects_filter": ">"}), 500, bursts=4)
+    f.requests(lambda _: pub(f"{API}STREAM.INFO.WIDE", {"subjects_filter": ">"}), 500)
+
+
+def large_requests(f):
+    f.requests(lambda _: pub(f"{API}STREAM.UPDATE.NONE", {"name": "NONE", "subjects": ["x"] * (f.size() // 5)}), 10)
 
 
 def gets(f):
-    f.requests(lambda n: pub(f"{API}STREAM.MSG.GET.LARGE", {"seq": n % 20 + 1}), 500, bursts=2)
+    f.requests(lambda n: pub(f"{API}STREAM.MSG.GET.LARGE", {"seq": n % 20 + 1}), 500)
 
 
 def direct_gets(f):
@@ -325,12 +329,13 @@ def monitoring(f):
 FLOODS = [connections, heads, nats_uploads, http_uploads, mqtt_uploads, compressed_uploads, subscriptions,
           slow_subscribers, streams, file_streams, consumers, pulls, lists, subject_lists, gets, direct_gets,
           unread_consumers, memory_messages, file_messages, subjects, message_ids, batches, sessions, retained_values,
-          monitoring]
+          monitoring, large_requests]
 
 
 def prepare(c):
     for name, config in {"LEDGER": {}, "MANY": {"max_consumers": 1 << 20}, "WIDE": {}, "LARGE": {"allow_direct": True},
-                         "MEMORY": {"storage": "memory"}, "FILE": {"allow_atomic": True, "max_bytes": 1 << 30}}.items():
+                         "MEMORY": {"storage": "memory"}, "EMPTY": {},
+                         "FILE": {"allow_atomic": True, "max_bytes": 1 << 30}}.items():
         c.must(f"{API}STREAM.CREATE.{name}", {"name": name, "subjects": [name.lower() + ".>"], **config})
     for i in range(256):
         c.must(*consumer("MANY", f"c{i}", mem_storage=True, max_waiting=1 << 20))
@@ -357,6 +362,8 @@ def run(group, floods, seed):
                     acknowledged[quiet.must("ledger.x", b"%d" % n)["seq"]] = b"%d" % n
                     server.measure()
                     time.sleep(0.02)
+                    if n % 50 == 49:
+                        quiet.must(f"{API}STREAM.PURGE.EMPTY")
             finally:
                 for thread, f in zip(threads, running):
                     thread.join()

@@ -44,6 +44,17 @@ size_t js_api_inflight(const struct js_api *api)
     return api->inflight;
 }
 
+static size_t share_of(slice account)
+{
+    return hash_bytes(account, 0) % API_SHARES;
+}
+
+size_t js_api_inflight_of(const struct js_api *api, slice account)
+{
+    const atomic_size_t *counts = api->by_account[share_of(account)];
+    return counts[0] + counts[1];
+}
+
 /* ---- incoming requests ---- */
 
 /* Returns the subject's n-th token, counted from 1, or an empty slice if there is none. */
@@ -72,16 +83,24 @@ bool js_api_is_change(slice subject, bool of_system, slice *stream)
     return true;
 }
 
-static size_t *inflight_of(struct js_api *api, slice account, const struct route *r)
+static atomic_size_t *inflight_of(struct js_api *api, slice account, const struct route *r)
 {
-    return &api->by_account[hash_bytes(account, 0) % API_SHARES][is_read_only(r)];
+    return &api->by_account[share_of(account)][is_read_only(r)];
+}
+
+static bool frees_room(const struct route *r)
+{
+    return r->start == start_stream_delete || r->start == start_stream_purge ||
+           r->start == start_msg_delete || r->start == start_consumer_delete;
 }
 
 /* Returns whether another request may be in flight. When other accounts have used up the limit, an account
- * still gets its share of it, so the total stays below twice the limit. */
+ * still gets its share of it, so the total stays bounded. No flood of other requests takes the
+ * room of deletes and purges. */
 static bool has_room(struct js_api *api, slice account, const struct route *r)
 {
     size_t limit = is_read_only(r) ? api->options.max_info_inflight : api->options.max_inflight;
+    limit += frees_room(r) ? limit / 2 : 0;
     size_t used = is_read_only(r) ? api->info_inflight : api->inflight - api->info_inflight;
     return used + 1 < limit || *inflight_of(api, account, r) < limit / API_SHARES;
 }

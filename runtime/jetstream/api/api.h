@@ -244,8 +244,8 @@ struct js_api_options {
     slice version;        /* the server's version, for the metadata of replies */
     slice domain;         /* may be empty */
     slice system_account; /* the system account's name */
-    /* A request that would bring the number of unfinished requests to this limit is dropped. The default
-     * for 0 is 10000. */
+    /* A request that would bring the number of unfinished requests to this limit is dropped. For deletes and
+     * purges it is twice as high. The default for 0 is 10000. */
     size_t max_inflight;
     /* The same limit for names, lists and infos, which are counted separately. The default for 0 is
      * `max_inflight`. */
@@ -325,6 +325,8 @@ void js_api_batch_abandoned(struct js_api *, slice account, slice stream, slice 
 
 /* Returns the number of unfinished requests. */
 size_t js_api_inflight(const struct js_api *);
+/* [any thread] Returns about how many of them are the account's. Accounts can share a counter. */
+size_t js_api_inflight_of(const struct js_api *, slice account);
 
 /* ---- backups and restores, which continue after their tasks have been completed ---- */
 

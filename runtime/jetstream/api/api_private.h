@@ -12,6 +12,8 @@
 
 #define JS_API_PREFIX SLICE_LIT("$JS.API.")
 
+#include <stdatomic.h>
+
 enum { API_SHARES = 256 }; /* accounts are counted by a hash of their name */
 
 struct js_api {
@@ -20,8 +22,9 @@ struct js_api {
     size_t inflight;
     size_t tasks;         /* The number of tasks for which the unfinished calls have room. */
     size_t info_inflight; /* The number of unfinished calls that request names, lists or infos. */
-    /* The unfinished calls by account hash: [0] counts changes, [1] names, lists and infos. */
-    size_t by_account[API_SHARES][2];
+    /* The unfinished calls by account hash: [0] counts changes, [1] names, lists and infos. Any thread
+     * may read them. */
+    atomic_size_t by_account[API_SHARES][2];
     /* The calls that wait to send their error, oldest first. From `undated` on they have no `due` yet. */
     struct js_call *delayed, *last_delayed, *undated;
     size_t lost; /* requests dropped since the last warning, at time `told` */
@@ -84,7 +87,7 @@ struct js_call {
     bool unaudited;               /* the call is neither counted nor audited */
     bool is_ephemeral;            /* the consumer that the call deletes is not durable */
     bool stale;                   /* see js_task_result.stale */
-    size_t *inflight;             /* its account's count in by_account */
+    atomic_size_t *inflight;      /* its account's count in by_account */
     struct js_call *next_delayed; /* The next call in the queue of delayed error replies. */
     int64_t due;                  /* monotonic; 0: js_api_tick has not set it yet */
     uint8_t bytes[];              /* copies of the request's slices */

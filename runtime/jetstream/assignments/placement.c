@@ -266,6 +266,10 @@ static bool is_eligible(const struct placement_state *s, const struct placement_
         why->is_provisional |= fits_promises(m, w->config);
         return false;
     }
+    if (w->only == NULL && js_peer_lacks_memory(p)) {
+        why->storage = true;
+        return false;
+    }
     if (!fits_ha(s, w, m)) {
         why->other = true;
         return false;

@@ -58,6 +58,20 @@ static void write_client_info(const struct js_account *a, const struct origin *f
         json->len = 0;
 }
 
+/* Slows a client that sends requests faster than its account's are served. Its backlog would otherwise delay
+ * the requests of other clients, and then have them dropped. A large request counts as several. */
+static void pace_requests(struct js_account *a, struct delivery *d, const struct message *m)
+{
+    enum { PACED_FROM = 256, DOUBLES_EACH = 64, DOUBLINGS_MAX = 14, USUAL_BYTES = 4096, FIRST_NS = 1000 };
+    const size_t backlog = mailbox_count(&a->box.mail) * (1 + message_size(m) / USUAL_BYTES) +
+                           js_api_inflight_of(a->node->api, a->account->name);
+    if (backlog < PACED_FROM)
+        return;
+    const size_t doublings = (backlog - PACED_FROM) / DOUBLES_EACH;
+    const int64_t cost = (int64_t)FIRST_NS << (doublings < DOUBLINGS_MAX ? doublings : DOUBLINGS_MAX);
+    pacing_charge(&d->pacing, (struct pace){cost, 0}, m->subject, 1, 0);
+}
+
 /* Queues an API request for the API loop. It runs on the requester's loop. A queued message has no field for
  * the requester's info, so the info is passed in `shown`, which requests do not use. */
 static enum delivery_verdict on_request(struct delivery_service *ingress, struct delivery *d,
@@ -72,6 +86,8 @@ static enum delivery_verdict on_request(struct delivery_service *ingress, struct
         return DELIVERY_NO;
     if (has_none && ledger_used(&a->account->leafnodes) > 0)
         return DELIVERY_YES; /* a server beyond a leaf connection may reply, so this one does not */
+    if (from->from == FROM_CLIENT)
+        pace_requests(a, d, m);
     write_client_info(a, from, m, &json);
     slice shown = m->shown;
     m->shown = codec_out_slice(&json);

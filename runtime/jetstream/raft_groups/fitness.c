@@ -8,6 +8,7 @@
 #include "jetstream/raft_groups/manager_private.h"
 
 #include "base/list.h"
+#include "base/memory_admit.h"
 #include "store/format/bytes.h"
 #include "store/format/hash.h"
 
@@ -61,6 +62,11 @@ bool js_peer_can_serve(const struct js_peer *p, uint64_t stream)
 bool js_peer_has_failed(const struct js_peer *p)
 {
     return p != NULL && p->report != NULL && (p->report->flags & REPORT_FAILED) != 0;
+}
+
+bool js_peer_lacks_memory(const struct js_peer *p)
+{
+    return p != NULL && p->report != NULL && (p->report->flags & REPORT_NO_MEMORY) != 0;
 }
 
 bool js_peer_is_sound(const struct js_peer *p)
@@ -328,6 +334,7 @@ void js_fitness_check(struct js_cluster *c)
         return;
     r->flags |= (troubled ? REPORT_TROUBLE : 0) | (starts ? REPORT_ALL_LAG : 0) |
                 (disk.is_at_limit ? REPORT_AT_LIMIT : 0) |
+                (memory_admits(c->options.env->memory, MEMORY_FOR_OBJECT, 0, 0) ? 0 : REPORT_NO_MEMORY) |
                 (c->api_loop->now < f->failed_until ? REPORT_FAILED : 0);
     js_balance_write(c, r);
     bool empty = is_empty(r);

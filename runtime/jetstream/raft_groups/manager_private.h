@@ -171,6 +171,7 @@ enum {
     REPORT_AT_LIMIT = 8,
     /* The server's disk has recently refused a write, or hung. This implies REPORT_TROUBLE. */
     REPORT_FAILED = 16,
+    REPORT_NO_MEMORY = 32, /* The server has no memory for another stream or consumer. */
 };
 
 /* A server's report about its own fitness. It is immutable once it is in the table of servers. */

@@ -14,6 +14,7 @@ enum { SIZE = 8000, STUCK = 8 };
 static struct cluster_rig rig;
 static struct memory_budget budget;
 static int64_t base, peak;
+static unsigned unlimited_servers; /* So many of the next servers start without the budget. */
 
 static int64_t measure(void *ctx, bool reclaim)
 {
@@ -33,7 +34,10 @@ struct sim_env *__wrap_sim_env_new(struct sim_host *, struct disk *);
 struct sim_env *__wrap_sim_env_new(struct sim_host *host, struct disk *disk)
 {
     struct sim_env *e = __real_sim_env_new(host, disk);
-    sim_env_base(e)->memory = disk != NULL && budget.limit > 0 ? &budget : NULL;
+    if (disk != NULL && unlimited_servers > 0)
+        unlimited_servers--;
+    else if (disk != NULL && budget.limit > 0)
+        sim_env_base(e)->memory = &budget;
     return e;
 }
 // NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
@@ -476,7 +480,63 @@ static void lists_are_refused_before_they_are_built(void)
     close_limited();
 }
 
+static unsigned count_in(const char *text, const char *part)
+{
+    unsigned n = 0;
+    for (; (text = strstr(text, part)) != NULL; text++)
+        n++;
+    return n;
+}
+
+/* The gets that find the message are those for which the other client's purge has waited. */
+static void a_flood_of_requests_is_slowed(void)
+{
+    enum { REQUESTS = 6000 };
+    rig_open(&rig, 1, 1, "");
+    create_stream("file");
+    CU_ASSERT(rig_expect(&rig, 0, "s.1", "x", "\"seq\":1"));
+    struct sim_client *c = rig_client(&rig, 0, false), *quiet = rig_client(&rig, 0, false);
+    sim_server_stall(rig.servers[0], SIM_STALL_ALL);
+    for (unsigned i = 0; i < REQUESTS; i++)
+        sim_client_send(c, "PUB $JS.API.STREAM.MSG.GET.S _A.%u 9\r\n{\"seq\":1}\r\n", i);
+    rig_run(&rig, RIG_SECOND);
+    sim_client_send(quiet, "PUB $JS.API.STREAM.PURGE.S 0\r\n\r\n");
+    rig_run(&rig, RIG_SECOND / 10);
+    sim_server_stall(rig.servers[0], SIM_STALL_NONE);
+    rig_run(&rig, 5 * RIG_SECOND);
+    const char *replies = sim_client_sync(c);
+    const unsigned waited_for = count_in(replies, "\"subject\":\"s.1\"");
+    CU_ASSERT(waited_for > 0 && waited_for < REQUESTS / 3);
+    CU_ASSERT_EQUAL(waited_for + count_in(replies, "no message found"), REQUESTS);
+    rig_close(&rig);
+}
+
+static void a_full_member_gets_no_stream_or_consumer(void)
+{
+    enum { FULL = 2 };
+    const char *consumer = "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"N\"}}";
+    budget = (struct memory_budget){.limit = 16 * MIB, .measure = measure};
+    base = peak = 4 * MIB;
+    unlimited_servers = FULL;
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_lead_meta(&rig, 0) && rig_create(&rig, 0, "\"num_replicas\":3"));
+    base = budget.limit / 100 * 89;
+    rig_run(&rig, 3 * RIG_SECOND);
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.CREATE.S.N", consumer, "10023"));
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.R", "{\"name\":\"R\",\"num_replicas\":3}", "10005"));
+    for (unsigned i = 0; i < 6; i++) {
+        CU_ASSERT(rig_expect(&rig, 0, text_of("$JS.API.STREAM.CREATE.T%u", i),
+                             text_of("{\"name\":\"T%u\"}", i), "did_create"));
+        CU_ASSERT_PTR_NULL(strstr(rig.reply, "\"s3\""));
+    }
+    base = 4 * MIB;
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.CREATE.S.N", consumer, "num_pending"));
+    close_limited();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_flood_of_requests_is_slowed),
+    UNIT_TEST(a_full_member_gets_no_stream_or_consumer),
     UNIT_TEST(unfinished_messages_keep_to_the_memory_limit),
     UNIT_TEST(a_full_server_creates_nothing_but_deletes),
     UNIT_TEST(lists_are_refused_before_they_are_built),

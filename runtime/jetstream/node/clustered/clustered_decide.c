@@ -130,6 +130,19 @@ static bool is_offline(struct js_clustered *c, const struct js_task *t)
     return g != NULL;
 }
 
+/* Returns true if the task creates a consumer, and a server of its stream has no memory for one. */
+static bool lacks_memory(const struct js_clustered *c, const struct js_task *t)
+{
+    const struct asset_stream *s = t->kind == JS_CONSUMER_CREATE
+                                       ? meta_engine_stream(meta_lead_table(c->lead), t->account, t->stream)
+                                       : NULL;
+    for (size_t i = 0; s != NULL && i < s->now->group.peers.count; i++) {
+        if (js_peer_lacks_memory(js_clustered_peer(c, s->now->group.peers.items[i])))
+            return true;
+    }
+    return false;
+}
+
 static void propose_change(struct js_clustered *c, struct js_task *t)
 {
     uint8_t room[CLIENT_INFO_ROOM];
@@ -152,7 +165,7 @@ static void propose_change(struct js_clustered *c, struct js_task *t)
     client.joining = false;
     bool offline = (removes || creates) && is_offline(c, t);
     /* The watchers and ordered consumers of nats.go retry only after error 10023 (insufficient resources). */
-    if (offline && creates) {
+    if ((offline && creates) || lacks_memory(c, t)) {
         js_task_end(c->node, t,
                     t->kind == JS_STREAM_CREATE ? JS_ERR_STREAM_OFFLINE : JS_ERR_INSUFFICIENT_RESOURCES);
         return;

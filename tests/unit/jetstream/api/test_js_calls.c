@@ -258,6 +258,11 @@ static void test_too_many_requests(void)
     world_turn(&w);
     ask(&w, "STREAM.INFO.S", "");
     CU_ASSERT_EQUAL(js_api_inflight(w.api), 1);
+    for (int i = 0; i < 5; i++)
+        ask(&w, "STREAM.MSG.GET.S", "{\"seq\":1}");
+    CU_ASSERT_EQUAL(js_api_inflight(w.api), 2);
+    ask(&w, "STREAM.PURGE.S", ""); /* The gets have left room for it. */
+    CU_ASSERT_EQUAL(js_api_inflight(w.api), 3);
     world_close(&w);
 }
 
