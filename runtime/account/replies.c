@@ -105,19 +105,25 @@ static void renew(const struct permissions *p, struct permissions_replies *r, st
     list_add(r, e);
 }
 
+/* Returns whether the reply subject is a usual inbox, which a user without allow_responses may name anyway.
+ */
+static inline bool is_named_inbox(const struct permissions *p, slice reply)
+{
+    return !p->responses && p->names_shared_inbox && slice_starts(reply, SLICE_LIT("_INBOX."));
+}
+
 bool permissions_notes_reply(const struct permissions *p, slice reply)
 {
-    if (p == NULL)
+    if (p == NULL || is_named_inbox(p, reply))
         return false;
     if (p->responses)
         return !permissions_publish_static(p, reply);
     return slice_starts(reply, SLICE_LIT("_INBOX")) && !p->publish.allows_nothing && !p->has_grants &&
-           !(p->names_shared_inbox && slice_starts(reply, SLICE_LIT("_INBOX."))) &&
            !permissions_publish_static(p, reply) && !permissions_receive(p, reply, SLICE_EMPTY);
 }
 
-void permissions_note_reply(const struct permissions *p, struct permissions_replies *r, slice reply,
-                            int64_t now)
+static __attribute__((noinline)) void note(const struct permissions *p, struct permissions_replies *r,
+                                           slice reply, int64_t now)
 {
     if (!permissions_notes_reply(p, reply))
         return;
@@ -135,6 +141,14 @@ void permissions_note_reply(const struct permissions *p, struct permissions_repl
     table_add(&r->table, &e->link, table_hash(&r->table, reply));
     list_add(r, e);
     r->bytes += reply.len;
+}
+
+/* Most requests end at the first test, which needs no stack frame. */
+void permissions_note_reply(const struct permissions *p, struct permissions_replies *r, slice reply,
+                            int64_t now)
+{
+    if (p != NULL && !is_named_inbox(p, reply))
+        note(p, r, reply, now);
 }
 
 bool permissions_respond(const struct permissions *p, struct permissions_replies *r, slice subject,

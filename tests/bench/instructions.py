@@ -177,16 +177,21 @@ async def mqtt(w: World) -> Round:
     return play
 
 
-async def inbox_request(w: World) -> Round:
-    """Names a new reply subject for each request, as client libraries do."""
-    service, client = await w.connect(w.near), await w.connect(w.near)
-    service.subscribe(b"ask", lambda m: service.publish(m.reply, m.data))
-    await service.insist("INFO")
+def inbox_request(window: int) -> Callable[[World], Awaitable[Round]]:
+    """Names a new reply subject for each request, as client libraries do. Each side sends its window in one write."""
+    async def set_up(w: World) -> Round:
+        service, client, sent = await w.connect(w.near), await w.connect(w.near), 0
+        requests, replies = Inbox(service, b"ask"), Inbox(client, b"_INBOX.requester.*")
+        await service.insist("INFO")
 
-    async def play() -> int:
-        await asyncio.gather(*(client.request(b"ask", SMALL) for _ in range(8)))
-        return 8
-    return play
+        async def play() -> int:
+            nonlocal sent
+            send(client, [(b"ask", b"_INBOX.requester.%d" % (sent + i), SMALL) for i in range(window)])
+            sent += window
+            send(service, [(m.reply, b"", m.data) for m in await requests.take(window)])
+            return len(await replies.take(window))
+        return play
+    return set_up
 
 
 # name: (set-up, servers, messages that count)
@@ -196,7 +201,8 @@ LOADS: dict[str, tuple[Callable[[World], Awaitable[Round]], int, int]] = {
     "request": (request, 1, 1000),
     "core-lists": (core, 1, 20_000),
     "request-lists": (request, 1, 1000),
-    "inbox-request-lists": (inbox_request, 1, 2000),
+    "inbox-request-lists": (inbox_request(8), 1, 2000),
+    "inbox-request-1-lists": (inbox_request(1), 1, 1000),
     "publish-64-lists": (publish(64), 1, 6400),
     "publish-1": (publish(1), 1, 1000),
     "publish-64": (publish(64), 1, 6400),
