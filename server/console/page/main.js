@@ -186,9 +186,11 @@ function focusSearch(event) {
 async function start() {
     addEventListener('keydown', focusSearch);
     document.addEventListener('visibilitychange', () => document.hidden || refresh());
-    for (let first = true, refusal; ; first = false) {
+    for (let first = true, refusal, server; ; first = false) {
         show(header, h('div', 'title', brand(), h('span', 'soft place', location.host)));
-        refusal = await run(await signIn(main, { first, refusal }));
+        const session = await signIn(main, { first, refusal, server });
+        server = session.nc.info;
+        refusal = await run(session);
     }
 }
 

@@ -1,4 +1,4 @@
-// full.mjs: the console with logins, behind TLS and a proxy, through a rolling restart, and with large accounts.
+// full.mjs: the console with logins, behind TLS and a proxy, in another domain, through a rolling restart, and with large accounts.
 //
 // ONLY is a pattern for the names of the tests to run. The test of sizes prints its times, and checks only counted work.
 /* global document, window */
@@ -42,7 +42,7 @@ async function readOnly(user, site) {
     await user.click('Download', 'page.html');
     assert.match(`${await user.downloaded('page.html')}`, /^<script>/);
     await user.go('mqtt', { tab: 'sessions' });
-    await user.sees(/Missing permission.*pump/s, 'main');
+    await user.lists('td[data-title=Queued]', ['1']);
 
     const order = ['stream', { stream: 'ORDERS' }], billing = ['consumer', { stream: 'ORDERS', consumer: 'billing' }], dead = ['dead-letters', {}];
     for (const [view, opener, values, verb, subject] of [
@@ -247,7 +247,44 @@ async function tlsProxyAndDashboard(user) {
     await user.sees('connected', 'header');
     await user.sees('JetStream does not reply');
     await user.inspect('no-jetstream');
+    await user.click('Sign out');
+    await user.click('Use my client certificate');
+    await user.sees('connected', 'header');
     return peer;
+}
+
+// The console of a leaf node works on the JetStream of its hub, and traces a message to there.
+async function otherDomain(user) {
+    const port = await freePort();
+    const hub = await Peer.start(`server_name: centre, jetstream { domain: hub }, leafnodes { listen: "127.0.0.1:${port}" }`);
+    const leaf = await startConsole(`server_name: shop, jetstream { domain: edge }, leafnodes { remotes: [{ url: "nats://127.0.0.1:${port}" }] }`);
+    await shell(hub, `midge health --wait 60s && midge stream add ORDERS --subjects 'orders.>' && midge pub -Jq orders.a first && midge kv add settings`);
+    await shell(leaf, 'midge health --wait 60s && midge stream add LOCAL');
+    await soon('the leaf connection', () => shell(leaf, 'midge stream info ORDERS --js-domain hub'));
+    await user.visit(`${leaf.console}#streams`);
+    await user.lists('td:first-child', ['LOCAL']);
+    await user.go('publish');
+    await user.fill({ to: 'orders.b', mode: 'trace' });
+    await user.commit('Send', 'Traced');
+    await user.sees(/Server shop.*Leaf connectionto centre.*Server centre.*StreamORDERS/, '.trace');
+    await user.lists('.trace .notice', []);
+
+    await user.click('Sign in');
+    await user.fill({ domain: 'hub' });
+    await user.click('Go on without a login');
+    await user.sees('domain hub', 'header');
+    await user.go('streams');
+    await user.lists('td:first-child', ['ORDERS']);
+    await user.go('stream', { stream: 'ORDERS' });
+    await user.lists('.messages .preview', ['first']);
+    await user.go('bucket', { bucket: 'settings' });
+    await user.click('New key');
+    await user.fill({ key: 'a', value: 'b' });
+    assert.equal(await user.commit('Save', 'revision 1'), 'midge kv create settings a b --js-domain hub');
+    assert.equal(await shell(hub, 'midge kv get settings a --raw'), 'b');
+    await user.inspect('other-domain');
+    await leaf.close();
+    return hub;
 }
 
 async function oidc(user) {
@@ -394,5 +431,5 @@ expectWarnings({
     oidc: [VIOLATION],
 });
 
-await runAll(Object.fromEntries([passwordsAndPermissions, operatorMode, rollingRestart, tlsProxyAndDashboard, oidc, sizes].filter((test) => only.test(test.name))
+await runAll(Object.fromEntries([passwordsAndPermissions, operatorMode, rollingRestart, tlsProxyAndDashboard, otherDomain, oidc, sizes].filter((test) => only.test(test.name))
     .map((test) => [test.name, withUser(test, ['--ignore-certificate-errors'])])), 1200000);

@@ -57,10 +57,10 @@ function problemOf(error) {
 /**
  * Returns a session. At the first visit, the form is left out if the server needs no login, or an issuer has sent the user back.
  * @param {HTMLElement} main
- * @param {{ first: boolean, refusal?: Error }} state
+ * @param {{ first: boolean, refusal?: Error, server?: Partial<ServerInfo> }} state `server` is that of the last session
  * @returns {Promise<Session>}
  */
-export async function signIn(main, { first, refusal }) {
+export async function signIn(main, { first, refusal, server = { auth_required: true } }) {
     const domain = input('domain', sessionStorage.getItem('domain') ?? ''),
         inbox = input('inbox', sessionStorage.getItem('inbox') ?? '', '_INBOX');
     const more = h(
@@ -79,8 +79,6 @@ export async function signIn(main, { first, refusal }) {
         'stack',
         refusal && notice('warning', `The server has ended your session: ${refusal.message}`),
     );
-    /** @type {Partial<ServerInfo>} as of the last attempt */
-    let server = { auth_required: true };
 
     const remember = () => [domain, inbox].forEach(({ name, value }) => sessionStorage.setItem(name, value.trim()));
     const issuers = await configuredIssuers().catch((error) => {
