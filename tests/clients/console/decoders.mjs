@@ -143,7 +143,7 @@ await runAll({
             for (const [expected, search, field, compare] of [
                 [true, 'MÜLLER'], [true, 'a/b'], [true, '"total": 20'], [true, 'north'], [false, 'Meier'], [true, 'll', 'name'], [false, 'll', 'url'],
                 [true, '20.0', 'total', 'eq'], [false, '2', 'total', 'eq'], [true, '3', 'total', 'gt'], [false, '100', 'total', 'gt'], [false, '3', 'name', 'gt'],
-                [true, 'b', 'items.sku', 'eq'], [false, 'b', 'items[0].sku', 'eq'], [true, 'true', 'a.b', 'eq'], [false, 'x', 'missing', 'ne'],
+                [true, 'B', 'items.sku', 'eq'], [false, 'B', 'items[0].sku', 'eq'], [true, 'true', 'a.b', 'eq'], [false, 'x', 'missing', 'ne'],
                 [true, '', 'items'], [true, 'North 7', 'shop', 'eq'], [false, 'north 7', 'shop', 'eq'], [false, 'North', 'shop', 'eq']])
                 assert.equal(await matcher({ search, field, compare })(message), expected, `${type}: ${field} ${compare} ${search}`);
         }
