@@ -83,6 +83,10 @@ slice ocsp_query(struct ocsp *o, const struct ocsp_query *ask, char *err, size_t
         if (url == NULL)
             break;
         answer = query_responder(o, ask, url, question, &len, why);
+        if (answer != NULL && ask->accepts != NULL && !ask->accepts(ask->ctx, slice_make(answer, len), why)) {
+            free(answer);
+            answer = NULL;
+        }
         asked++;
     }
     if (answer == NULL && asked == 0)
@@ -90,7 +94,7 @@ slice ocsp_query(struct ocsp *o, const struct ocsp_query *ask, char *err, size_t
     else if (answer == NULL)
         snprintf(err, err_size, "exhausted ocsp servers: %s", why);
     free((void *)(uintptr_t)question.ptr);
-    return slice_make(answer, len);
+    return slice_make(answer, answer != NULL ? len : 0);
 }
 
 /* ---- the configuration ---- */

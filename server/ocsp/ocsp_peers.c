@@ -99,8 +99,10 @@ static enum ask_rc fetch_response(const struct peers *p, const struct chain_link
 {
     struct ocsp *o = p->ocsp;
     char err[OCSP_ERROR_MAX + HTTP_ERROR_MAX];
-    const struct ocsp_query q = {l->cert, l->issuer, p->url, p->rules.timeout_s > 0 ? p->rules.timeout_s : 2,
-                                 false};
+    const struct ocsp_query q = {.cert = l->cert,
+                                 .issuer = l->issuer,
+                                 .url = p->url,
+                                 .timeout_s = p->rules.timeout_s > 0 ? p->rules.timeout_s : 2};
     slice der = ocsp_query(o, &q, err, sizeof err);
     if (der.ptr == NULL) {
         snprintf(why, size, "Failed OCSP response fetch");

@@ -41,8 +41,12 @@ struct ocsp_query {
     const char *url;
     double timeout_s;
     bool post;
+    /* Optional. Returns false, with a reason in `why`, for a response after which the next responder is
+     * asked. */
+    bool (*accepts)(void *ctx, slice response, char why[HTTP_ERROR_MAX]);
+    void *ctx;
 };
-/* [job or control thread] Blocks until a responder replies. Returns the unverified DER response, which the
+/* [job or control thread] Blocks until a responder replies. Returns the DER response, which the
  * caller frees, or a slice with a NULL pointer and a message in `err`. */
 slice ocsp_query(struct ocsp *o, const struct ocsp_query *ask, char *err, size_t err_size);
 

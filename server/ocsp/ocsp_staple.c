@@ -143,11 +143,12 @@ static int64_t unix_now(const struct staple_watch *w)
     return env_wall_ns(w->owner->env) / NS_PER_SECOND;
 }
 
-/* Returns whether the response is valid by a clock that is close to this server's. */
+/* Returns whether the response is valid now. The responder's clock may be ahead, but an expired response is
+ * never stapled. */
 static bool is_current(const struct staple_watch *w, const struct ocsp_response *a)
 {
     const int64_t now = unix_now(w), skew = w->owner->skew_s;
-    return (a->until == 0 || a->until >= now - skew) && a->since <= now + skew;
+    return (a->until == 0 || a->until >= now) && a->since <= now + skew;
 }
 
 static bool load_saved_response(struct staple_watch *w)
@@ -182,27 +183,42 @@ static bool save_response(struct staple_watch *w, slice answer)
     return ok;
 }
 
+struct candidate {
+    const struct staple_watch *watch;
+    struct ocsp_response response; /* output */
+};
+
+static bool can_be_stapled(void *ctx, slice der, char why[HTTP_ERROR_MAX])
+{
+    struct candidate *c = ctx;
+    const struct staple_watch *w = c->watch;
+    char fault[OCSP_ERROR_MAX], time[TIME_TEXT_MAX], now[TIME_TEXT_MAX];
+    if (ocsp_read(der, w->cert, w->issuer, &c->response, fault) != OCSP_OK) {
+        snprintf(why, HTTP_ERROR_MAX, "failed to get remote status: %s", fault);
+        return false;
+    }
+    if (is_current(w, &c->response))
+        return true;
+    const bool past = c->response.since <= unix_now(w);
+    time_text(duration_times(NS_PER_SECOND, past ? c->response.until : c->response.since), time);
+    time_text(unix_now(w) * NS_PER_SECOND, now);
+    snprintf(why, HTTP_ERROR_MAX, "invalid ocsp %s time: %s (now %s)",
+             past ? "NextUpdate, is past" : "ThisUpdate, is future", time, now);
+    return false;
+}
+
 /* [job, or before the loops run] */
 static bool fetch(struct staple_watch *w)
 {
-    char why[OCSP_ERROR_MAX];
-    const struct ocsp_query ask = {w->cert, w->issuer, w->url, TIMEOUT_S, true};
+    struct candidate c = {.watch = w};
+    const struct ocsp_query ask = {w->cert, w->issuer, w->url, TIMEOUT_S, true, can_be_stapled, &c};
     slice answer = ocsp_query(w->owner, &ask, w->err, sizeof w->err);
     if (answer.ptr == NULL)
         return false;
-    bool ok = false;
-    struct ocsp_response a;
-    if (ocsp_read(answer, w->cert, w->issuer, &a, why) != OCSP_OK) {
-        snprintf(w->err, sizeof w->err, "failed to get remote status: %s", why);
-    } else if (!is_current(w, &a)) {
-        char text[TIME_TEXT_MAX];
-        bool past = a.since <= unix_now(w);
-        time_text((past ? a.until : a.since) * NS_PER_SECOND, text);
-        snprintf(w->err, sizeof w->err, "invalid ocsp %s time: %s",
-                 past ? "NextUpdate, is past" : "ThisUpdate, is future", text);
-    } else if (save_response(w, answer)) {
+    bool ok = save_response(w, answer);
+    if (ok) {
         ok = net_staple_set(w->staple, answer);
-        w->answer = a;
+        w->answer = c.response;
     }
     free((void *)(uintptr_t)answer.ptr);
     return ok;

@@ -103,6 +103,23 @@ const itsResponderMayBeSecondsAhead = () => withAuthority(async (a) => {
     return peer;
 });
 
+// The first responder signs with another authority's key.
+const anInvalidResponseFallsThrough = () => withAuthority((a) => withAuthority(async (stranger) => {
+    const c = a.issue('must', { staples: true, url: `${stranger.url},OCSP;URI:${a.url}` });
+    const peer = await Peer.start(`${block(c)}\nocsp { mode: must }`);
+    assert(await stapled(peer, c.ca));
+    assert.deepEqual([stranger.asked, a.asked], [['POST'], ['POST']]);
+    return peer;
+}));
+
+const anExpiredResponseIsNotStapled = () => withAuthority(async (a) => {
+    const c = a.issue('must', { staples: true });
+    const peer = await Peer.start();
+    await peer.stop();
+    [a.ahead, a.minutes] = [-62, 1];
+    assert.match(await fails(peer, block(c)), /NextUpdate, is past time: \S+ \(now /);
+});
+
 const anotherResponderCanBeNamed = () => withAuthority(async (a) => {
     const c = a.issue('nowhere', { staples: true, url: null });
     const peer = await Peer.start(`${block(c)}\nocsp { mode: auto, url: "${a.url}" }`);
@@ -369,5 +386,6 @@ await runAll({
     itShowsWhatItsCertificateAsksFor, itKeepsWhatItWasTold, anAnswerMayHoldForEver, anotherResponderCanBeNamed, aRevokedServerDoesNotStart, aRevokedServerEnds,
     itAsksAboutClients, aDelegateMayAnswer, anAuthorityMayBeAway, anAnswerMayTakeItsWay, aSilentAuthorityKeepsNobodyOut, answersAreKept, refusalsAreTold, whoAsksMustSeeCertificates,
     leafNodesAreAskedAboutBothWays, routesNeedAStaple, anAccountServerIsAskedAboutAndPinned,
-    ...((await onMidge()) && { routesAreAskedAbout, gatewaysAreAskedAbout, itsResponderMayBeSecondsAhead }),
+    ...((await onMidge()) && { routesAreAskedAbout, gatewaysAreAskedAbout, itsResponderMayBeSecondsAhead, anInvalidResponseFallsThrough,
+        anExpiredResponseIsNotStapled }),
 });
