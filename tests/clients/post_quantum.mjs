@@ -8,16 +8,13 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { until } from './cluster.mjs';
 import { checkConfig, isMidge, Peer, runAll, skip, WAIT_MS, within } from './peer.mjs';
-import { bytes, claimsOf, FREE, keyPair, LIMITS, nkeyText, sign } from './tokens.mjs';
+import { bitsOf, bytes, bytesOf, claimsOf, FREE, keyPair, LIMITS, nkeyText, sign } from './tokens.mjs';
+import { xWingPair } from './x_wing.mjs';
 import { expectWarnings, LOGIN_REFUSED, PLAINTEXT } from './warnings.mjs';
 
-const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 const LEVELS = { 44: ['2', 'sha256'], 65: ['3', 'sha384'], 87: ['5', 'sha512'] };
 const CLIENT = 'NATS client auth nonce v1';
 const NEEDS_OPENSSL = /OpenSSL 3\.5/;
-
-const bitsOf = (letters) => [...letters].map((c) => ALPHABET.indexOf(c).toString(2).padStart(5, '0')).join('');
-const bytesOf = (bits) => bits.match(/.{8}/g).map((eight) => parseInt(eight, 2));
 
 function quantumPair(kind, level = 44) {
     const { privateKey } = generateKeyPairSync(`ml-dsa-${level}`);
@@ -107,6 +104,25 @@ async function aCalloutRequestHasAPostQuantumSignature() {
     return peer;
 }
 
+async function aCalloutIsEncryptedWithXWing() {
+    const [key, issuer] = [xWingPair(), keyPair('A')];
+    const peer = await Peer.start(`authorization { users: [{user: auth, password: p}]
+        auth_callout { issuer: ${issuer.getPublicKey()}, auth_users: [auth], xkey: ${key.whole} } }`);
+    const service = await peer.connect({ user: 'auth', pass: 'p' });
+    service.subscribe('$SYS.REQ.USER.AUTH', {
+        callback: (_, m) => {
+            const server = m.headers.get('Nats-Server-Xkey');
+            const { iss, nats: { user_nkey: sub, connect_opts: { user: name } } } = claimsOf(key.open(server, m.data).toString());
+            const response = sign(issuer, { sub, aud: iss, nats: { type: 'authorization_response', version: 2, jwt: sign(issuer, { sub, aud: '$G', nats: FREE }) } });
+            m.respond((name === 'stranger' ? xWingPair() : key).seal(server, bytes(response)));
+        },
+    });
+    await service.flush();
+    assert.deepEqual([await admits(peer, { user: 'guest', pass: 'p' }), await admits(peer, { user: 'stranger', pass: 'p' })], [true, false]);
+    await service.close();
+    return peer;
+}
+
 // This needs no post-quantum key, and so runs with every OpenSSL.
 async function aReloadRefusesAnAlgorithm() {
     const config = `authorization { users: [{nkey: ${plainUser.getPublicKey()}}] }\n`;
@@ -126,11 +142,11 @@ await probe.close();
 if (!onMidge)
     skip('the Go server 2.15.1 has no post-quantum keys');
 
-expectWarnings({ '*': [LOGIN_REFUSED, PLAINTEXT] });
+expectWarnings({ '*': [LOGIN_REFUSED, PLAINTEXT], aCalloutIsEncryptedWithXWing: [/decrypt/] });
 
 await runAll({
     aReloadRefusesAnAlgorithm,
     ...(NEEDS_OPENSSL.test(checkConfig(users).stderr)
         ? { anOlderOpenSslRefusesThem }
-        : { aChainLogsIn, aLeafNodeLogsIn, aCalloutRequestHasAPostQuantumSignature }),
+        : { aChainLogsIn, aLeafNodeLogsIn, aCalloutRequestHasAPostQuantumSignature, aCalloutIsEncryptedWithXWing }),
 });

@@ -11,6 +11,10 @@ const chunk = (data) => Buffer.from(data).toString('base64url');
 export const FREE = { subs: -1, data: -1, payload: -1, type: 'user', version: 2 };
 export const LIMITS = { subs: -1, data: -1, payload: -1, conn: -1, leaf: -1, imports: -1, exports: -1, wildcards: true };
 
+const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
+export const bitsOf = (letters) => [...letters].map((c) => ALPHABET.indexOf(c).toString(2).padStart(5, '0')).join('');
+export const bytesOf = (bits) => bits.match(/.{8}/g).map((eight) => parseInt(eight, 2));
+
 // The bytes and their checksum in base32.
 export function nkeyText(raw) {
     let crc = 0;
@@ -20,7 +24,7 @@ export function nkeyText(raw) {
             crc = ((crc << 1) ^ (crc & 0x8000 ? 0x1021 : 0)) & 0xffff;
     }
     const bits = [...raw, crc & 0xff, crc >> 8].map((byte) => byte.toString(2).padStart(8, '0')).join('');
-    return bits.match(/.{1,5}/g).map((five) => 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567'[parseInt(five.padEnd(5, '0'), 2)]).join('');
+    return bits.match(/.{1,5}/g).map((five) => ALPHABET[parseInt(five.padEnd(5, '0'), 2)]).join('');
 }
 
 // A key pair of the kind 'O', 'A' or 'U' that signs a hundred times as fast as those of @nats-io/nkeys. It has no seed.
