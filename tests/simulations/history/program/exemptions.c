@@ -130,9 +130,6 @@ static const struct exemption exemptions[] = {
     /* A copy asks ever more rarely for an origin that is missing or often away, and at once after a restart. */
     {"copy-waits-for-its-origin", ALLOWED, "^. state: /(message|state)", "\\[<F> is detached]",
      {"<F> lacks its origin|(event . (replace_peer|move|evacuate|kill|power_cut)(.|\n)*){4}"}},
-    /* A mirror that has stopped at a new origin still attaches now and then, which is interest for a moment. */
-    {"stopped-mirror-attaches", ALLOWED, "^S state: /message", "",
-     {CONFIG "S .*'interest'", "^(event S recreate|delete S)(.|\n)*\\[M stopped]"}},
     /* As in the Go server, a copy that ends sends one request to delete its consumer, which can be lost. */
     {"delete-of-a-consumer-is-lost", ALLOWED, "^[STG]" HIDDEN "|^[STG] state: /(message|state)", COPY_ENDS ".*during", {CONSUMED}},
     /* The direct consumer that a copy has abandoned counts as interest until it expires, within ten seconds. */
