@@ -317,6 +317,7 @@ bool server_reload(struct server *s, struct options *options, char *err)
         .ocsp = s->host.ocsp, .log = server_log(s), .fabric = s->fabric, .gateways = s->gateways};
     peer_tls_renew(&peers, settings_options(old), options);
     server_log_advice(s);
+    jwt_accounts_warn_of_expiry(options, settings_options(old), server_log(s));
     if (!was_open && allows_anonymous_clients(s))
         log_wrn(server_log(s), "The new configuration has no users%s: any client may connect now",
                 options_auth_required(options) ? " outside the system account" : "");

@@ -591,9 +591,12 @@ void client_auth_timeout(void *ctx)
 
 bool client_gate(struct client *c, slice in)
 {
-    if (!c->auth_required || c->connected || c->authenticated || !codec_client_at_verb(&c->parser))
+    if (c->connected || !codec_client_at_verb(&c->parser))
         return true;
-    if (in.ptr[0] == 'C' || in.ptr[0] == 'c')
+    const bool is_connect = in.len > 0 && (in.ptr[0] == 'C' || in.ptr[0] == 'c');
+    if (is_connect) /* That limit also holds where no login is required. */
+        c->parser.max_control_line = client_settings(c->host)->max_connect_line;
+    if (is_connect || !c->auth_required || c->authenticated)
         return true;
     struct auth_attempt *t = new_attempt(c);
     t->from_verb = true;

@@ -214,6 +214,19 @@ static uint32_t choose_remote(struct delivery *d, const struct sub *s)
     return 0;
 }
 
+/* Returns how many places the member at `at` holds from there on. A peer's member holds as many adjacent ones
+ * as its weight, and a walk over the group judges it once. */
+static uint32_t places_from(const struct sublist_group *g, uint32_t at)
+{
+    const struct sub *s = g->members[at];
+    uint32_t last = at;
+    for (uint32_t step = s->weight > 1 ? (SUB_WEIGHT_MAX + 1) / 2 : 0; step > 0; step /= 2) {
+        if (step < g->count - last && g->members[last + step] == s)
+            last += step;
+    }
+    return last - at + 1;
+}
+
 /* Returns the index of a random local member, or of any member if none is local. A start at any index would
  * favor a local member that follows a run of remote ones. */
 static uint32_t random_local_member(struct delivery *d, const struct sublist_group *g)
@@ -225,13 +238,13 @@ static uint32_t random_local_member(struct delivery *d, const struct sublist_gro
         if (!is_remote(g->members[any]))
             return any;
     }
-    for (uint32_t i = 0; i < g->count; i++)
+    for (uint32_t i = 0; i < g->count; i += places_from(g, i))
         here += !is_remote(g->members[i]);
     if (here == 0)
         return sublist_queue_start(g->count, delivery_random(d));
     uint32_t skip = sublist_queue_start(here, delivery_random(d));
     while (is_remote(g->members[at]) || skip-- > 0)
-        at++;
+        at += places_from(g, at);
     return at;
 }
 
@@ -243,8 +256,9 @@ static struct sub *choose_requeue_route(struct delivery *d, const struct origin 
 {
     struct sub *other = NULL;
     uint32_t at = sublist_queue_start(g->count, delivery_random(d));
-    for (uint32_t tried = 0; tried < g->count; tried++, at = sublist_queue_next(at, g->count)) {
+    for (uint32_t tried = 0, n; tried < g->count; tried += n, at = sublist_queue_next(at + n - 1, g->count)) {
         struct sub *s = g->members[at];
+        n = places_from(g, at);
         if (delivery_kind(s) != DELIVERY_ROUTE || is_gateway(s) || is_from_origin_cluster(from, s) ||
             !peers_may_requeue(from, peer_of(s), members_here) || !peer_accepts(d, s, m))
             continue;
@@ -264,8 +278,9 @@ static uint32_t group_from_route(struct delivery *d, struct origin *from, const 
     struct sub *leaf = NULL, *denied = NULL;
     bool members_here = false;
     uint32_t at = random_local_member(d, g);
-    for (uint32_t tried = 0; tried < g->count; tried++, at = sublist_queue_next(at, g->count)) {
+    for (uint32_t tried = 0, n; tried < g->count; tried += n, at = sublist_queue_next(at + n - 1, g->count)) {
         struct sub *s = g->members[at];
+        n = places_from(g, at);
         if (delivery_kind(s) == DELIVERY_ROUTE)
             continue;
         if (!is_remote(s) && deliver_local(d, from, s, m) == DELIVERY_YES)
@@ -312,8 +327,9 @@ static uint32_t deliver_to_group(struct delivery *d, struct origin *from, const 
         return group_from_route(d, from, g, m);
     struct sub *last_resort = NULL, *gateway = NULL, *denied = NULL;
     uint32_t at = first_member(d, from, g);
-    for (uint32_t tried = 0; tried < g->count; tried++, at = sublist_queue_next(at, g->count)) {
+    for (uint32_t tried = 0, n; tried < g->count; tried += n, at = sublist_queue_next(at + n - 1, g->count)) {
         struct sub *s = g->members[at];
+        n = places_from(g, at);
         if (!is_remote(s)) {
             if (deliver_local(d, from, s, m) == DELIVERY_YES)
                 return 1;

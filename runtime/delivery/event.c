@@ -40,7 +40,7 @@ static void publish(struct delivery *d, struct account *a, slice subject, slice 
     if (!codec_out_ok(json))
         return;
     const struct share *share = account_share(a);
-    struct message m = {.subject = subject, .hdr = hdr, .data = codec_out_slice(json), .blank_reply = true};
+    struct message m = {.subject = subject, .hdr = hdr, .data = codec_out_slice(json)};
     message_sizes(&m, &sizes);
     /* Save the state of the message that is being delivered, if any. */
     uint64_t generation = d->generation;

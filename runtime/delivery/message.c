@@ -61,10 +61,10 @@ static uint8_t *put_line(uint8_t *p, const struct message *m, slice sid, bool hm
     *p++ = ' ';
     p = put(p, sid);
     *p++ = ' ';
-    if (m->reply.len > 0)
+    if (m->reply.len > 0) {
         p = put(p, m->reply);
-    if (m->reply.len > 0 || m->blank_reply)
         *p++ = ' ';
+    }
     if (hmsg) {
         p = put(p, m->hdr_text);
         *p++ = ' ';
@@ -166,7 +166,7 @@ static inline __attribute__((always_inline)) void frame_small(const struct run_i
 static __attribute__((noinline)) void frame_with_headers(struct message *m, slice sid, bool hmsg,
                                                          struct outbox *to, struct touched *t)
 {
-    if (!hmsg || m->body != NULL || message_size(m) >= SHARE_MIN || m->blank_reply) {
+    if (!hmsg || m->body != NULL || message_size(m) >= SHARE_MIN) {
         frame_general(m, sid, hmsg, to, t);
         return;
     }
@@ -182,7 +182,7 @@ void message_frame(struct message *m, slice sid, bool hmsg, struct outbox *to, s
 {
     if (m->hdr.len > 0) {
         frame_with_headers(m, sid, hmsg, to, t);
-    } else if (m->body != NULL || m->data.len >= SHARE_MIN || hmsg || m->blank_reply) {
+    } else if (m->body != NULL || m->data.len >= SHARE_MIN || hmsg) {
         frame_general(m, sid, hmsg, to, t);
     } else {
         const struct run_item item = {

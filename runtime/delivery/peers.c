@@ -40,11 +40,11 @@ static bool is_imported_response(const struct origin *from)
 }
 
 /* Only a service import connects an isolated leaf node with another one. A route's frame has an origin
- * cluster if a leaf node has sent the message. */
+ * cluster if a leaf node has sent the message, and a gateway's frame has a tag. */
 static bool breaks_isolation(const struct origin *from, const struct delivery_peer *to)
 {
     return (to->behind != NULL ? to->behind : to)->isolated && !from->imported &&
-           (from->from >= FROM_LEAF || from->cluster.len > 0);
+           (from->from >= FROM_LEAF || from->cluster.len > 0 || peers_via(from).len > 0);
 }
 
 bool peers_may_forward(const struct origin *from, const struct delivery_peer *to, slice subject)

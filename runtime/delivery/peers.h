@@ -40,6 +40,18 @@ slice peers_number_group(uint64_t number, char text[PEERS_NUMBER_TEXT]);
  */
 uint64_t peers_take_number(struct origin *from);
 
+/* A frame whose list of groups begins with this prefix has come from a leaf node and through a gateway
+ * (fabric/link/frame.h). */
+#define PEERS_VIA "$_VIA_."
+
+/* Returns the PEERS_VIA tag of a received message, or an empty slice. */
+static inline slice peers_via(const struct origin *from)
+{
+    bool marked =
+        from->group_count > 0 && !from->imported && slice_starts(from->groups[0], SLICE_LIT(PEERS_VIA));
+    return marked ? from->groups[0] : SLICE_EMPTY;
+}
+
 /* A frame whose list of groups has this name carries no request (api_guard.h). */
 #define PEERS_UNREQUESTED PEERS_ONCE "unrequested"
 /* This prefix and a subject name a referred target (targets.h) among the groups of a frame. */

@@ -222,6 +222,15 @@ enum transform_function transform_token(slice token, slice *args)
     return TRANSFORM_WILDCARD;
 }
 
+/* The functions for an account's hash are resolved before compilation, wherever they may stand. */
+static const char *unknown_function(slice token)
+{
+    static const char name[] = "account-hash";
+    return memmem(token.ptr, token.len, name, sizeof name - 1) != NULL ? BAD_MAPPING
+               "function is not available in this context"
+                                                                       : BAD_MAPPING "unknown function";
+}
+
 static bool compile_token(struct compiler *c, slice token)
 {
     struct transform *t = c->t;
@@ -233,7 +242,7 @@ static bool compile_token(struct compiler *c, slice token)
     case TRANSFORM_LITERAL:
         return true;
     case TRANSFORM_UNKNOWN:
-        return bad(c, BAD_MAPPING "unknown function", token);
+        return bad(c, unknown_function(token), token);
     default:
         break;
     }
@@ -331,7 +340,7 @@ static const char *token_fault(slice token)
     if (token.len == 0)
         return BAD_MAPPING "invalid transform";
     if (is_function(token))
-        return transform_token(token, &args) == TRANSFORM_UNKNOWN ? BAD_MAPPING "unknown function" : NULL;
+        return transform_token(token, &args) == TRANSFORM_UNKNOWN ? unknown_function(token) : NULL;
     for (size_t i = 0; i < token.len; i++) {
         if (is_blank(token.ptr[i]))
             return BAD_MAPPING "invalid transform";

@@ -295,9 +295,9 @@ static const char *check_version(const struct options *o, const struct jwt *t)
     if (!read_version(asserted, want))
         return text(
             o,
-            "operator %.*s expects version %.*s got error instead: asserted server version must be of the "
+            "operator %.*s is not valid: assert server version error: asserted server version must be of the "
             "form <major>.<minor>.<update>",
-            OPT_S(t->subject), OPT_S(slice_first(asserted, 100)));
+            OPT_S(t->subject));
     read_version(SLICE_LIT(OPTIONS_VERSION), have);
     for (size_t i = 0; i < 3; i++) {
         if (want[i] > have[i])
@@ -397,7 +397,7 @@ const char *opt_operator_check(const struct options *o)
     }
     for (size_t i = 0; wrong == NULL && i < op->pinned_count; i++) {
         if (!nkey_is_id(op->pinned[i], CODEC_NKEY_ACCOUNT))
-            wrong = text(o, "pinned account key \"%.*s\" is not a valid public account nkey",
+            wrong = text(o, "pinned account key \"%.*s\" is not a valid account ID",
                          OPT_S(slice_first(op->pinned[i], 100)));
     }
     bool writable = op->resolver.kind != OPT_RESOLVER_URL;

@@ -42,9 +42,45 @@ static const struct codec_json_field rows[] = {
 static const struct codec_json_table table =
     CODEC_JSON_TABLE("server.HealthzEventOptions", struct healthz_options, rows);
 
+/* A later release may add a parameter that makes the check stricter. A probe that asks for one must not pass
+ * here, so a parameter that is unknown and true is an error. */
+#define UNKNOWN_SWITCH "unknown health check option: "
+
+static bool is_option(slice name)
+{
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        if (slice_eq_str(name, rows[i].name))
+            return true;
+    }
+    return false;
+}
+
+/* Returns the name of a member of a system request that is unknown and true, or an empty slice. */
+static slice unknown_member(slice body)
+{
+    struct codec_json p;
+    struct codec_json_token key, value;
+    codec_json_init(&p, body);
+    const bool is_object = codec_json_next(&p, &value) == CODEC_JSON_OBJECT;
+    while (is_object && codec_json_next(&p, &key) == CODEC_JSON_KEY) {
+        const enum codec_json_event first = codec_json_next(&p, &value);
+        bool is_known = codec_json_key_is(&key, SLICE_LIT("exact_match")); /* It belongs to the filter. */
+        for (size_t i = 0; !is_known && i < sizeof rows / sizeof rows[0]; i++)
+            is_known = codec_json_key_is(&key, slice_str(rows[i].name));
+        if (first == CODEC_JSON_TRUE && !is_known)
+            return slice_make(key.text.ptr + 1, key.text.len - 2);
+        if (!codec_json_skip(&p, first, &value, NULL))
+            break;
+    }
+    return SLICE_EMPTY;
+}
+
 static void read_query(struct query *q, void *into)
 {
     struct healthz_options *o = into;
+    const slice unknown = query_unknown_switch(q, is_option);
+    if (unknown.len > 0)
+        query_fail(q, UNKNOWN_SWITCH, unknown);
     o->js_enabled = query_bool(q, "js-enabled");
     o->js_enabled_only = query_bool(q, "js-enabled-only");
     o->js_server_only = query_bool(q, "js-server-only");
@@ -386,6 +422,11 @@ void view_healthz(struct view_request *a)
     view_count_request(a, MONITOR_HEALTHZ);
     if (!view_read_options(a, &options, &o))
         return;
+    const slice unknown = a->form == MONITOR_QUERY ? SLICE_EMPTY : unknown_member(a->options);
+    if (unknown.len > 0) {
+        view_fail(a, a->home, 400, UNKNOWN_SWITCH "%.*s", LOG_SLICE(slice_first(unknown, 128)));
+        return;
+    }
     if (o.js_enabled && a->form == MONITOR_QUERY)
         log_wrn(a->monitor->config.host->log,
                 "Healthcheck: js-enabled deprecated, use js-enabled-only instead");

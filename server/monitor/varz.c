@@ -281,12 +281,14 @@ static void put_counts_by_kind(struct codec_json_writer *w, const char *key, uin
 static void put_algorithms(struct codec_json_writer *w, const char *key, unsigned set)
 {
     put_array(w, key);
+    for (enum nkey_alg alg = NKEY_ML_DSA_44; alg <= NKEY_ML_DSA_87; alg++) {
+        if ((set & 1u << alg) != 0)
+            codec_json_string(w, slice_str(nkey_alg_name(alg)));
+    }
     if ((set & JWT_OLD_HEADER) != 0)
         codec_json_string(w, SLICE_LIT("ed25519"));
-    for (enum nkey_alg alg = NKEY_CLASSICAL; alg <= NKEY_ML_DSA_87; alg++) {
-        if ((set & 1u << alg) != 0)
-            codec_json_string(w, slice_str(alg == NKEY_CLASSICAL ? "ed25519-nkey" : nkey_alg_name(alg)));
-    }
+    if ((set & 1u << NKEY_CLASSICAL) != 0)
+        codec_json_string(w, SLICE_LIT("ed25519-nkey"));
     codec_json_array_end(w);
 }
 

@@ -2,6 +2,7 @@
 #include "server/operator/jwt_accounts.h"
 
 #include "base/duration.h"
+#include "base/time_text.h"
 #include "fabric/leaf/leaf_nodes.h"
 #include "identity/check.h"
 #include "identity/trust_count.h"
@@ -107,6 +108,21 @@ static void log_preload(struct log *log, const struct opt_preload *p, int64_t no
     }
 }
 
+void jwt_accounts_warn_of_expiry(const struct options *o, const struct options *before, struct log *log)
+{
+    for (size_t i = 0; i < o->operator.operator_count; i++) {
+        const struct jwt *t = o->operator.operators[i];
+        char time[TIME_TEXT_MAX];
+        if (t->expires <= 0 || (before != NULL && opt_has_operator(&before->operator, t)))
+            continue;
+        time_text(duration_times(NS_PER_SECOND, t->expires), time);
+        log_wrn(log,
+                "Trusted operator \"%.*s\" (%.*s) has an expiration at %s; renew and reload before expiry to "
+                "avoid authentication outage",
+                LOG_SLICE(t->name), LOG_SLICE(t->subject), time);
+    }
+}
+
 void jwt_accounts_log_operators(const struct options *o, struct log *log, int64_t now)
 {
     const struct opt_operator *op = &o->operator;
@@ -122,6 +138,7 @@ void jwt_accounts_log_operators(const struct options *o, struct log *log, int64_
         else
             log_time(log, "Expires ", t->expires);
     }
+    jwt_accounts_warn_of_expiry(o, NULL, log);
     if (op->operator_count > 0 && o->system_account.len == 0)
         log_wrn(log, "Trusted Operators should utilize a System Account");
     for (size_t i = 0; op->operator_count > 0 && i < op->preload_count; i++)

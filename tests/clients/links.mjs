@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { createConnection } from 'node:net';
+import { createConnection, createServer } from 'node:net';
 import { until } from './cluster.mjs';
-import { certs, checkConfig, freePort, isMidge, next, Peer, runAll, skip, startThings, WAIT_MS, within } from './peer.mjs';
+import { certs, checkConfig, freePort, isMidge, nats, next, Peer, runAll, skip, startThings, WAIT_MS, within } from './peer.mjs';
 import { expectWarnings, PLAIN_WEBSOCKET, PLAINTEXT, TLS_PROBE, VIOLATION } from './warnings.mjs';
 
 const DIGITS = '0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
@@ -24,20 +24,53 @@ function hear(nc, subject) {
 
 const reach = (from, subject, heard) => until(`${subject} arrives`, async () => (from.publish(subject), heard.includes(subject)), WAIT_MS);
 
-async function dial(address) {
-    const socket = createConnection(Number(address.split(':')[1]), '127.0.0.1').on('error', () => {});
+// Collects what arrives in `text`. `tell` returns when the server has read the operations.
+function record(socket) {
     socket.text = '';
-    socket.on('data', (data) => (socket.text += data));
+    socket.on('error', () => {}).on('data', (data) => (socket.text += data));
+    socket.tell = async (text) => {
+        const pongs = socket.text.split('PONG').length;
+        socket.write(`${text}PING\r\n`);
+        await until('a PONG', async () => socket.text.split('PONG').length > pongs);
+    };
+    return socket;
+}
+
+async function dial(address) {
+    const socket = record(createConnection(Number(address.split(':')[1]), '127.0.0.1'));
     await within(once(socket, 'data'), 'INFO');
     return socket;
 }
 
-// A subscriber at each hub makes the first site send its messages.
-async function anIsolatedSiteGetsNothingFromAnother() {
-    const route = await freePort();
-    const hubConfig = (more) => `leafnodes { listen: "127.0.0.1:-1", isolate_leafnode_interest: true }\ncluster { name: c, pool_size: -1, ${more} }`;
-    const hubs = [await Peer.start(hubConfig(`listen: "127.0.0.1:${route}"`)),
-        await Peer.start(hubConfig(`listen: "127.0.0.1:-1", routes: ["nats://127.0.0.1:${route}"]`))];
+// Plays the only server of the cluster "far". Returns the gateway connection for its messages, and that for its interest.
+async function joinByGateway(peer) {
+    const listener = createServer().listen(0, '127.0.0.1');
+    await once(listener, 'listening');
+    const url = `127.0.0.1:${listener.address().port}`;
+    const info = `INFO {"server_id":"go","server_name":"go","gateway":"far","gateway_url":"${url}","gateway_urls":["${url}"],"gateway_nrp":true,"gateway_iom":true,"headers":true}\r\n`;
+    const accepted = once(listener, 'connection');
+    const messages = await dial(await peer.addressOf('gateways connections'));
+    messages.write(`CONNECT {"name":"go","gateway":"far"}\r\n${info}`);
+    const interest = record((await within(accepted, 'the outbound gateway'))[0]);
+    listener.close();
+    // These commands begin and end the list of an account's interest.
+    const commands = ['I', 'J'].flatMap((account) => [2, 3].map((command) => `INFO {"gateway":"far","gateway_cmd":${command},"gateway_cmd_payload":"${btoa(account)}"}\r\n`));
+    await interest.tell(info + commands.join(''));
+    return { messages, interest };
+}
+
+async function joinByRoute(peer) {
+    const route = await dial(await peer.addressOf('route connections'));
+    await route.tell('CONNECT {"name":"go","cluster":"c","headers":true}\r\nINFO {"server_id":"go","server_name":"go","cluster":"c","proto":1,"headers":true}\r\n');
+    return { messages: route, interest: route };
+}
+
+// A subscriber at each hub makes the first site send its messages. `joined` gives a hub's link to the port of the first.
+const anIsolatedSiteGetsNothing = (joined) => async () => {
+    const port = await freePort();
+    const hubs = [];
+    for (const isFirst of [true, false])
+        hubs.push(await Peer.start(`leafnodes { listen: "127.0.0.1:-1", isolate_leafnode_interest: true }\naccounts { SYS {} }, system_account: SYS\n${joined(isFirst, port)}`));
     const sites = await Promise.all([0, 0, 1].map(async (i) => Peer.start(await remote(hubs[i]))));
     const clients = await Promise.all([...hubs, ...sites].map((peer) => peer.connect()));
     const heard = clients.map((nc) => hear(nc, 'm.*'));
@@ -49,6 +82,76 @@ async function anIsolatedSiteGetsNothingFromAnother() {
         await reach(clients[hub], `m.after${hub}`, heard[3 + hub]);
     assert(!heard[3].includes('m.secret') && !heard[4].includes('m.secret'));
     await closeAll(clients, sites, hubs);
+};
+
+const isolationCrossesRoutes = anIsolatedSiteGetsNothing((isFirst, port) => `cluster { name: c, pool_size: -1,
+    ${isFirst ? `listen: "127.0.0.1:${port}"` : `listen: "127.0.0.1:-1", routes: ["nats://127.0.0.1:${port}"]`} }`);
+const isolationCrossesGateways = anIsolatedSiteGetsNothing((isFirst, port) => (isFirst
+    ? `gateway { name: east, listen: "127.0.0.1:${port}" }`
+    : `gateway { name: west, listen: "127.0.0.1:-1", gateways: [{name: east, url: "nats://127.0.0.1:${port}"}] }`));
+
+async function aLeafNodeSpeaksOnlyForItsAccount() {
+    const hub = await Peer.start('leafnodes { listen: "127.0.0.1:-1", compression: off }');
+    const nc = await hub.connect();
+    const requests = nc.subscribe('svc');
+    await nc.flush();
+    const site = await dial(await hub.addressOf('leafnode connections'));
+    const header = 'NATS/1.0\r\nA: b\r\nNats-Request-Info: {"acc":"ANOTHER","user":"u"}\r\n\r\n';
+    // A burst and a large message each take another path.
+    const bodies = [...Array(40).fill('hi'), 'x'.repeat(300000)];
+    await site.tell(`CONNECT {"name":"site","headers":true}\r\n${bodies.map((body) => `HMSG svc r ${header.length} ${header.length + body.length}\r\n${header}${body}\r\n`).join('')}`);
+    for await (const m of requests) {
+        assert.deepEqual([JSON.parse(m.headers.get('Nats-Request-Info')), m.headers.get('A'), m.string()], [{ acc: '$G', user: 'u' }, 'b', bodies.shift()]);
+        if (bodies.length === 0)
+            break;
+    }
+    site.destroy();
+    await nc.close();
+    return hub;
+}
+
+// A server that judged each of the members would need minutes.
+async function aHugeQueueWeightStallsNobody() {
+    const hub = await Peer.start('leafnodes { listen: "127.0.0.1:-1", compression: off }');
+    const sites = await Promise.all([0, 1, 2].map(async (i) => {
+        const site = await dial(await hub.addressOf('leafnode connections'));
+        await site.tell(`CONNECT {"name":"site${i}"}\r\nLS+ job q 999999999\r\n`);
+        return site;
+    }));
+    const nc = await hub.connect();
+    for (let i = 0; i < 6000; i++)
+        nc.publish('job', '', { reply: 'r' });
+    await within(nc.flush(), 'the flush');
+    await Promise.all(sites.map((site) => site.tell('')));
+    const counts = sites.map((site) => site.text.split('MSG job').length - 1);
+    assert(counts[0] + counts[1] + counts[2] === 6000 && Math.min(...counts) > 0, `${counts}`);
+    sites.forEach((site) => site.destroy());
+    await nc.close();
+    return hub;
+}
+
+async function aLeafClusterHasNoWhiteSpaceInItsName() {
+    const hub = await Peer.start('leafnodes { listen: "127.0.0.1:-1", compression: s2_fast }');
+    for (const cluster of ['a b', 'a\tb', 'a\rb', 'a\nb']) {
+        for (const verb of ['CONNECT', 'INFO']) {
+            const site = await dial(await hub.addressOf('leafnode connections'));
+            site.write(`${verb} ${JSON.stringify({ name: 'site', cluster })}\r\n`);
+            await within(once(site, 'close'), 'the refusal');
+            assert.match(site.text, /cluster name cannot contain spaces/);
+        }
+    }
+    return hub;
+}
+
+// Without the two keys, the second PING would come after 15 seconds, and the close after 45.
+async function aGatewayHasItsOwnPings() {
+    const peer = await Peer.start('gateway { name: c, listen: "127.0.0.1:-1", ping_interval: "200ms", ping_max: 4 }');
+    const { messages, interest } = await joinByGateway(peer);
+    await until('the silent connection ends', async () => interest.closed);
+    assert.match(interest.text, /Stale Connection/);
+    assert.equal(interest.text.match(/PING/g).length, 4);
+    messages.destroy();
+    return peer;
 }
 
 async function accountHashesAreResolved() {
@@ -98,14 +201,51 @@ async function aProbeSeesAMissingHub() {
     assert.deepEqual([await health('leaf-remotes-connected=true'), await health('leaf-remotes=true&js-server-only=true')], [503, 503]);
     const hub = await Peer.start(`leafnodes { listen: "127.0.0.1:${leafPort}" }`);
     await until('the probe passes', async () => (await health('leaf-remotes-connected=true')) === 200);
-    await closeAll([site], [hub]);
+    await site.logs(new RegExp(`connection created for account: \\$G \\(127.0.0.1:${leafPort}\\)`));
+    await hub.close();
+    await site.logs(new RegExp(`connection closed: .*, Host: 127.0.0.1:${leafPort}`));
+    await site.close();
+}
+
+async function aProbeCannotAskForAnUnknownCheck() {
+    const port = await freePort();
+    const peer = await Peer.start(`http: "127.0.0.1:${port}"\naccounts { SYS { users: [{user: sys, password: p}] } }\nsystem_account: SYS`);
+    const health = async (query) => (await fetch(`http://127.0.0.1:${port}/healthz?${query}`)).status;
+    await until('it is ready', async () => (await health('')) === 200);
+    for (const query of ['routes-connected=true', 'details=true&routes-connected=1', 'strict=True'])
+        assert.equal(await health(query), 400, query);
+    for (const query of ['routes-connected=false', 'v=1', '_=1700000000&probe=ready&x', 'js%2Dserver-only=true', 'details=true', '=&&'])
+        assert.equal(await health(query), 200, query);
+    const admin = await peer.connect({ user: 'sys', pass: 'p' });
+    const ask = async (body) => (await admin.request('$SYS.REQ.SERVER.PING.HEALTHZ', JSON.stringify(body), { timeout: WAIT_MS })).json();
+    assert.match((await ask({ tags: [], 'routes-connected': true })).error.description, /unknown health check option: routes-connected$/);
+    assert.equal((await ask({ exact_match: true, Details: true, later: { on: true }, other: false })).data.status, 'ok');
+    await admin.close();
+    return peer;
+}
+
+async function aTraceOnlyMessageJoinsNoBatch() {
+    const peer = await Peer.start('jetstream: true');
+    const nc = await peer.connect();
+    const api = async (call, body) => (await nc.request(`$JS.API.STREAM.${call}.S`, body, { timeout: WAIT_MS })).json();
+    await api('CREATE', '{"name":"S","allow_atomic":true}');
+    const [traces, headers] = [nc.subscribe('trace'), nats.headers()];
+    Object.entries({ 'Batch-Id': 'b', 'Batch-Sequence': '1', 'Batch-Commit': '1', 'Trace-Dest': 'trace', 'Trace-Only': 'true' })
+        .forEach(([name, value]) => headers.set(`Nats-${name}`, value));
+    nc.publish('S', '', { headers });
+    assert.equal((await next(traces)).json().events.find((e) => e.type === 'js').error, 'batch publish does not support trace-only messages');
+    assert.equal((await api('INFO', '')).state.messages, 0);
+    const transformed = '{"name":"S","subjects":["s"],"subject_transform":{"src":"s","dest":"{{account-hash()}}"},"allow_atomic":true}';
+    assert.match((await api('UPDATE', transformed)).error.description, /function is not available in this context/);
+    await nc.close();
+    return peer;
 }
 
 // The test plays a Go server that has imported a pull: it names the worker's reply subject, and sends no cancellation.
-async function anImportedPullEndsWithItsWorker() {
+const anImportedPullEndsWithItsWorker = (join, isAck) => async () => {
     const port = await freePort();
-    const config = (name, more) => `server_name: ${name}\ncluster { name: c, pool_size: -1, ${more} }
-        accounts { J { jetstream: true, users: [{user: j, password: p}] }, I {} }\njetstream: true`;
+    const config = (name, more) => `server_name: ${name}\ncluster { name: c, pool_size: -1, ${more} }\ngateway { name: c, listen: "127.0.0.1:-1" }
+        accounts { SYS {}, J { jetstream: true, users: [{user: j, password: p}] }, I {} }\njetstream: true, system_account: SYS`;
     const peers = [await Peer.start(config('a', `listen: "127.0.0.1:${port}", routes: ["nats://127.0.0.1:${port}"]`)),
         await Peer.start(config('b', `listen: "127.0.0.1:-1", routes: ["nats://127.0.0.1:${port}"]`))];
     const owner = await peers[0].connect({ user: 'j', pass: 'p' });
@@ -116,35 +256,39 @@ async function anImportedPullEndsWithItsWorker() {
     const stream = `S${count}`;
     await api(`CONSUMER.CREATE.${stream}.c`, { stream_name: stream, config: { durable_name: 'c', ack_policy: 'explicit' } });
 
-    const route = await dial(`127.0.0.1:${port}`);
-    const send = async (text) => {
-        const pongs = route.text.split('PONG').length;
-        route.write(`${text}PING\r\n`);
-        await until('a PONG', async () => route.text.split('PONG').length > pongs);
-    };
+    const { messages, interest } = await join(peers[0]);
     const header = 'NATS/1.0\r\nNats-Request-Info: {"acc":"I","reply":"worker"}\r\n\r\n';
     const body = '{"batch":1}';
-    await send('CONNECT {"name":"go","cluster":"c","headers":true}\r\nINFO {"server_id":"go","server_name":"go","cluster":"c","proto":1,"headers":true}\r\n' +
-        `RS+ J _R_.abc.>\r\nRS+ I worker\r\nHMSG J $JS.API.CONSUMER.MSG.NEXT.${stream}.c _R_.abc.1 ${header.length} ${header.length + body.length}\r\n${header}${body}\r\n`);
+    const [subject, request] = isAck ? [`$JS.ACK.${stream}.c.1.1.1.0.0`, `+NXT ${body}`] : [`$JS.API.CONSUMER.MSG.NEXT.${stream}.c`, body];
+    await interest.tell('RS+ J _R_.abc.>\r\nRS+ I worker\r\n');
+    await messages.tell(`HMSG J ${subject} _R_.abc.1 ${header.length} ${header.length + request.length}\r\n${header}${request}\r\n`);
     await until('the pull waits', async () => (await api(`CONSUMER.INFO.${stream}.c`)).num_waiting === 1);
-    await send('RS- I worker\r\n');
+    await interest.tell('RS- I worker\r\n');
     await owner.request(stream, 'job', { timeout: WAIT_MS });
     const jobs = owner.subscribe('jobs');
     owner.publish(`$JS.API.CONSUMER.MSG.NEXT.${stream}.c`, body, { reply: 'jobs' });
     assert.equal((await next(jobs)).string(), 'job');
-    route.destroy();
+    [messages, interest].forEach((socket) => socket.destroy());
     await closeAll([owner], peers);
-}
+};
 
 async function anImportedPullNamesItsReply() {
     const peer = await Peer.start(`accounts {
-        J { users: [{user: j, password: p}], exports: [{service: "$JS.API.CONSUMER.MSG.NEXT.S.c"}] }
-        I { users: [{user: i, password: p}], imports: [{service: {account: J, subject: "$JS.API.CONSUMER.MSG.NEXT.S.c"}, to: next}] } }`);
+        J { users: [{user: j, password: p}], exports: [{service: "$JS.API.CONSUMER.MSG.NEXT.S.c"}, {service: "$JS.ACK.>"}] }
+        I { users: [{user: i, password: p}], imports: [{service: {account: J, subject: "$JS.API.CONSUMER.MSG.NEXT.S.c"}, to: next},
+            {service: {account: J, subject: "$JS.ACK.>"}}] } }`);
     const [j, i] = await Promise.all(['j', 'i'].map((user) => peer.connect({ user, pass: 'p' })));
-    const pulls = j.subscribe('$JS.API.CONSUMER.MSG.NEXT.S.c');
+    const pulls = j.subscribe('$JS.>');
     await j.flush();
     i.publish('next', '1', { reply: 'worker' });
-    assert.equal(JSON.parse((await next(pulls)).headers.get('Nats-Request-Info')).reply, 'worker');
+    for (const ack of ['+NXT', '+ACK'])
+        i.publish('$JS.ACK.S.c.1.1.1.0.0', ack, { reply: 'worker' });
+    const named = [];
+    for await (const m of pulls) {
+        if (named.push(JSON.parse(m.headers.get('Nats-Request-Info')).reply) === 3)
+            break;
+    }
+    assert.deepEqual(named, ['worker', 'worker', undefined]);
     await closeAll([j, i]);
     return peer;
 }
@@ -193,13 +337,19 @@ expectWarnings({
     '*': [PLAINTEXT, PLAIN_WEBSOCKET, TLS_PROBE],
     accountHashesAreResolved: [/Withheld a message/],
     aHubSuitsOlderLeafNodesAndPingsThem: [/Stale Connection/],
+    aGatewayHasItsOwnPings: [/Stale Connection/],
+    aLeafClusterHasNoWhiteSpaceInItsName: [/cannot contain spaces/],
     aProbeSeesAMissingHub: [/Healthcheck failed/],
     aCertificateMayBeOptional: [/TLS handshake error/],
     filtersAndRepliesOfClients: [VIOLATION, /Withheld a message/],
 });
 
 await runAll({
-    anIsolatedSiteGetsNothingFromAnother, accountHashesAreResolved, anImportNamesItsAccountByHash, aHubSuitsOlderLeafNodesAndPingsThem,
-    aProbeSeesAMissingHub, anImportedPullEndsWithItsWorker, anImportedPullNamesItsReply, lameDuckModeClosesTheMqttPort,
+    isolationCrossesRoutes, isolationCrossesGateways, aLeafNodeSpeaksOnlyForItsAccount, aLeafClusterHasNoWhiteSpaceInItsName, aGatewayHasItsOwnPings,
+    aPullEndsBeyondARoute: anImportedPullEndsWithItsWorker(joinByRoute, false),
+    aPullEndsBeyondAGateway: anImportedPullEndsWithItsWorker(joinByGateway, false),
+    aNextAckEndsBeyondARoute: anImportedPullEndsWithItsWorker(joinByRoute, true),
+    aHugeQueueWeightStallsNobody, aProbeCannotAskForAnUnknownCheck, aTraceOnlyMessageJoinsNoBatch, accountHashesAreResolved, anImportNamesItsAccountByHash, aHubSuitsOlderLeafNodesAndPingsThem,
+    aProbeSeesAMissingHub, anImportedPullNamesItsReply, lameDuckModeClosesTheMqttPort,
     aCertificateMayBeOptional, filtersAndRepliesOfClients,
 });

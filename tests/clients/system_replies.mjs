@@ -21,6 +21,7 @@ const UNCOMPARED = [
     /\.memstats\.|\.git_commit/, // the runtime
     /\.(lag|rtt|responses|last_seen|last_duration)\b|IPQUEUESZ\.data/, // These come and go.
 ];
+const SINCE_2_15_4 = /VARZ\.data\.(max_connect_line|key_algorithms)/; // An older Go server lacks these.
 
 function addPaths(paths, at, value) {
     if (value === null || typeof value !== 'object') {
@@ -85,7 +86,7 @@ expectWarnings({
 await runAll({
     async 'a leader and a follower reply as the Go server does'() {
         const [ours, theirs] = await Promise.all([survey(), survey(GO)]);
-        const differences = [...ours.filter((p) => !theirs.includes(p)).map((p) => `+ ${p}`),
+        const differences = [...ours.filter((p) => !theirs.includes(p) && !SINCE_2_15_4.test(p)).map((p) => `+ ${p}`),
             ...theirs.filter((p) => !ours.includes(p)).map((p) => `- ${p}`)];
         assert(differences.length === 0, `\n${differences.join('\n')}`);
     },

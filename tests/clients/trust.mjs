@@ -68,6 +68,7 @@ async function anExpiredOperatorAdmitsNobodyUntilItIsRenewed() {
     const [admin, user] = [await login(peer, system), await login(peer, app)];
     let ending;
     await until('the operator is about to expire', () => peer.reload((ending = configFor(now() + 2))));
+    await peer.logs(/Trusted operator .* has an expiration at /);
     await until('logins fail', async () => !(await admits(peer, app)));
     assert.deepEqual([await health('?operators-valid=true'), await health('')], [503, 200]);
     assert.match(await push(admin, app, account(app)), /not trusted|expired/);
@@ -75,6 +76,26 @@ async function anExpiredOperatorAdmitsNobodyUntilItIsRenewed() {
     await user.flush();
     assert(await peer.reload(configFor(0)) && await admits(peer, app));
     await Promise.all([admin.close(), user.close()]);
+    return peer;
+}
+
+async function varzShowsTheLimitAndTheAlgorithms() {
+    const port = await freePort();
+    const configWith = (more) => `http: "127.0.0.1:${port}"\nmax_control_line: 256\n${more}`;
+    const shown = async () => {
+        const varz = await (await fetch(`http://127.0.0.1:${port}/varz`)).json();
+        return [varz.max_connect_line, varz.allowed_algorithms, varz.key_algorithms];
+    };
+    const peer = await Peer.start(configWith(''));
+    await peer.logs(/Server is ready/);
+    assert.deepEqual(await shown(), [256, undefined, ['ed25519']]);
+    assert(await peer.reload(configWith('max_connect_line: 1024, allowed_algorithms: [ML-DSA-87, ED25519]')));
+    assert.deepEqual(await shown(), [1024, ['ML-DSA-87', 'ed25519', 'ed25519-nkey'], ['ed25519']]);
+    // The limit needs no login, and holds only for CONNECT.
+    const nc = await peer.connect({ name: 'n'.repeat(600) });
+    nc.publish('s'.repeat(600));
+    await within(nc.closed(), 'the close');
+    await assert.rejects(peer.connect({ name: 'n'.repeat(1024) }));
     return peer;
 }
 
@@ -119,12 +140,13 @@ if (!onMidge)
 expectWarnings({
     '*': [LOGIN_REFUSED, /Account fetch failed/],
     onlyAPlainKeySignsAnActivation: [/import/],
-    anExpiredOperatorAdmitsNobodyUntilItIsRenewed: [/issuer is not trusted/, /Healthcheck failed/, /Failed to reload/],
+    anExpiredOperatorAdmitsNobodyUntilItIsRenewed: [/has an expiration/, /issuer is not trusted/, /Healthcheck failed/, /Failed to reload/],
     aReloadReplacesASigningKey: [/not signed by a trusted operator/],
+    varzShowsTheLimitAndTheAlgorithms: [/maximum control line exceeded/i],
     aLoginMayBeLongerThanOtherLines: [/maximum control line exceeded/i],
 });
 
 await runAll({
     onlyAPlainKeySignsAnActivation, aStrictAccountRefusesItsOwnKey, anExpiredOperatorAdmitsNobodyUntilItIsRenewed,
-    aReloadReplacesASigningKey, operatorsAreCheckedWithoutAServer, aLoginMayBeLongerThanOtherLines,
+    aReloadReplacesASigningKey, operatorsAreCheckedWithoutAServer, aLoginMayBeLongerThanOtherLines, varzShowsTheLimitAndTheAlgorithms,
 });

@@ -483,6 +483,24 @@ static enum peer_kind kind_of(const char *path)
     return strncmp(strrchr(path, '/') + 1, "midge", 5) == 0 ? PEER_MIDGE : PEER_GO;
 }
 
+/* Returns whether the Go server's release is before 2.15.4. */
+static bool is_old(const struct runner *r)
+{
+    char path[PATH_MAX + 16], *argv[] = {(char *)(uintptr_t)r->server_path, (char[]){"-v"}, NULL};
+    snprintf(path, sizeof path, "%s/version", r->work_root);
+    struct process p = {0};
+    struct bytes text = {0};
+    if (process_start(&p, argv, &(struct process_options){.out = path, .err = path, .dir = r->work_root})) {
+        while (!process_ended(&p))
+            usleep(1000);
+    }
+    (void)file_read(path, &text); /* A server that does not run fails every scenario anyway. */
+    const bool yes = strverscmp(bytes_str(&text), "nats-server: v2.15.4") < 0;
+    bytes_free(&text);
+    unlink(path);
+    return yes;
+}
+
 static bool prepare(struct runner *r, const char *server, const char *other, const char *kind)
 {
     const char *tmp = getenv("TMPDIR");
@@ -510,6 +528,7 @@ static bool prepare(struct runner *r, const char *server, const char *other, con
         fprintf(stderr, "scenario: %s: %s\n", r->work_root, strerror(errno));
         return false;
     }
+    r->options.is_old = r->options.peer == PEER_GO && is_old(r);
     if (r->results_path != NULL && (r->results = fopen(r->results_path, "w")) == NULL) {
         fprintf(stderr, "scenario: %s: %s\n", r->results_path, strerror(errno));
         return false;

@@ -3,7 +3,7 @@
 static bool uses_clock(const struct step *steps, size_t count)
 {
     for (const struct step *step = steps; step < steps + count; step++) {
-        if (step->peer == PEER_GO || step->with_go)
+        if (step->peer == PEER_GO || step->with_go || step->release == RELEASE_OLD)
             continue;
         if (slice_eq_str(step->words[0], "sleep") || slice_eq_str(step->words[0], "elapsed") ||
             (step->word_count > 1 && slice_eq_str(step->words[1], "quiet")) ||

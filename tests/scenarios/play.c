@@ -335,6 +335,8 @@ static bool play_step(struct play *p, const struct step *step)
     p->step = step;
     if (step->peer != PEER_ANY && step->peer != p->options->peer)
         return true;
+    if (step->release == (p->options->is_old ? RELEASE_NEW : RELEASE_OLD))
+        return true;
     if (step->with_go && p->options->peer != PEER_GO && p->options->beside != PEER_GO)
         return true;
     if (slice_eq_str(step->words[0], "repeat"))

@@ -15,6 +15,7 @@ struct play_options {
     const char *server_path;     /* absolute */
     const char *other_path;      /* of servers that are `other`; the same when there is but one kind */
     enum peer_kind peer, beside; /* what kind the server is, and the one called `other` */
+    bool is_old;                 /* The server is a Go server before 2.15.4. */
     unsigned loops;              /* for midge: MIDGE_LOOPS; 0: not set */
     const char *certs;           /* folder made by tests/certs.sh */
     const char *work_dir;        /* an empty folder of its own */

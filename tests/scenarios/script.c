@@ -118,6 +118,8 @@ static bool take_peer(struct step *step, slice word)
         step->peer = PEER_GO;
     else if (slice_eq_str(word, "[midge]"))
         step->peer = PEER_MIDGE;
+    else if (slice_eq_str(word, "[old]") || slice_eq_str(word, "[new]"))
+        step->release = word.ptr[1] == 'o' ? RELEASE_OLD : RELEASE_NEW;
     else if (slice_eq_str(word, "[with-go]"))
         step->with_go = true;
     else

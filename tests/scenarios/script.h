@@ -10,6 +10,7 @@
  *     repeat N VAR ... end      a block of steps, played N times
  *     each VAR <{ ... } ... end a block of steps, played for each line of the set
  *     [go] step, [midge] step   a step for one server only
+ *     [old] step, [new] step    a step for a Go server before 2.15.4, or for midge and every later one
  *     [with-go] step            a step for plays in which any server is the Go server
  *
  * OP is one of `>` `>>` `<` `<<` `~` `:`; README.md beside this file explains the statements. A `#` that
@@ -50,10 +51,13 @@ extern const char *const topology_names[TOPOLOGY_COUNT];
 /* Returns TOPOLOGY_COUNT for an unknown name. */
 enum topology topology_named(slice name);
 
+enum release { RELEASE_ANY, RELEASE_OLD, RELEASE_NEW };
+
 struct step {
     unsigned line;
-    enum peer_kind peer; /* PEER_ANY, or the only server kind that takes the step */
-    bool with_go;        /* it is taken only if the server or the one called `other` is the Go server */
+    enum release release; /* RELEASE_ANY, or the only releases that take the step */
+    enum peer_kind peer;  /* PEER_ANY, or the only server kind that takes the step */
+    bool with_go;         /* it is taken only if the server or the one called `other` is the Go server */
     slice words[STEP_MAX_WORDS];
     size_t word_count;
     enum step_op op;

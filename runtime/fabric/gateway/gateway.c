@@ -36,7 +36,8 @@ static void begin(struct link *l)
         gateway_send_info(g, &l->conn.loop->touched);
         return;
     }
-    link_log(l, LOG_INF, "Creating outbound gateway connection to \"%s\"", g->name);
+    link_log(l, LOG_INF, "Creating outbound gateway connection to \"%s\" (%.*s:%u)", g->name,
+             LOG_SLICE(dial_url(l->dial)->host), dial_url(l->dial)->port);
 }
 
 static void end(struct link *l)

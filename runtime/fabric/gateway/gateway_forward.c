@@ -113,10 +113,11 @@ static struct gateway *gateway_of_reply(const struct gateways *gs, slice subject
 static bool send_message(struct delivery *d, struct origin *from, struct account *a,
                          const struct delivery_frame *to, struct message *m)
 {
+    struct link *leaf = from->from == FROM_LEAF && !from->imported ? link_of_peer(from->self) : NULL;
     /* The leaf cluster has not seen what an import or a mapping has made of its message. */
-    bool by_leaf = from->from == FROM_LEAF && !from->imported && !from->mapped;
-    struct link *leaf = by_leaf ? link_of_peer(from->self) : NULL;
-    slice via = leaf != NULL ? leaf->kind->via(leaf) : SLICE_EMPTY;
+    slice via = leaf != NULL && !from->mapped ? leaf->kind->via(leaf) : SLICE_EMPTY;
+    if (via.len == 0 && leaf != NULL && leaf->peer.isolated)
+        via = SLICE_LIT(FRAME_VIA);
     if (to->peer->answers) {
         struct gateway *g = gateway_of_reply(d->host->gateways_ctx, m->subject);
         return g != NULL && send_to(g, d, a, to, (struct frame_marks){0}, m);

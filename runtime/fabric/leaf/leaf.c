@@ -65,7 +65,8 @@ static void begin(struct link *l)
         leaf_open(f);
         return;
     }
-    link_log(l, LOG_INF, "Leafnode connection created for account: %.*s", LOG_SLICE(remote->account));
+    link_log(l, LOG_INF, "Leafnode connection created for account: %.*s (%.*s:%u)",
+             LOG_SLICE(remote->account), LOG_SLICE(dial_url(l->dial)->host), dial_url(l->dial)->port);
     leaf_await_info(f);
     if (remote->proxy.host.len > 0)
         leaf_tunnel(f);

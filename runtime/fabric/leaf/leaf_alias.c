@@ -1,10 +1,11 @@
 /* The hub's names for this server's accounts. A request that has passed an import names its account in the
  * Nats-Request-Info header. Toward the hub, that must be the hub's account to which ours is bound
- * (docs/spec/fabric.md 5.12). */
+ * (docs/spec/fabric.md 5.12). A hub lets a leaf node name no other account there. */
 #include "fabric/leaf/leaf_private.h"
 
 #include "base/must.h"
 #include "delivery/client_info.h"
+#include "fabric/link/frame.h"
 
 #include <midge/headers.h>
 #include <stdlib.h>
@@ -63,19 +64,25 @@ void leaf_aliases_free(struct leaf_nodes *n)
     pthread_mutex_destroy(&n->alias_lock);
 }
 
-/* Writes the client info as JSON, with the hub's name for its account. Returns false if the account has no
- * alias, and on allocation failure. */
-static bool write_info(struct leaf_nodes *n, struct client_info *info, struct codec_out *out)
+/* Makes `info` the message's only Nats-Request-Info. Returns false on allocation failure. */
+static bool replace_info(struct message *m, const struct client_info *info, struct codec_out *hdr)
 {
-    pthread_mutex_lock(&n->alias_lock);
-    const struct leaf_alias *a = *find(n, info->account);
-    if (a != NULL) {
-        struct codec_json_writer w = codec_json_writer_on(out);
-        info->account = a->theirs;
-        codec_json_write(&w, &client_info_table, info);
+    struct codec_out json = {.grow = delivery_text_grow}, rest = {.grow = delivery_text_grow};
+    struct codec_json_writer w = codec_json_writer_on(&json);
+    codec_json_write(&w, &client_info_table, info);
+    codec_headers_strip(&rest, m->hdr, SLICE_LIT(CLIENT_INFO_HEADER));
+    bool ok = codec_out_ok(&json) && codec_out_ok(&rest);
+    if (ok)
+        codec_headers_set_unchecked(hdr, codec_out_slice(&rest), SLICE_LIT(CLIENT_INFO_HEADER),
+                                    codec_out_slice(&json));
+    ok = ok && codec_out_ok(hdr);
+    if (ok) {
+        m->hdr = codec_out_slice(hdr);
+        m->body = NULL; /* The shared body still has the old headers. */
     }
-    pthread_mutex_unlock(&n->alias_lock);
-    return a != NULL && codec_out_ok(out);
+    free(rest.ptr);
+    free(json.ptr);
+    return ok;
 }
 
 bool leaf_rename_requestor(struct leaf *f, struct message *m, struct codec_out *hdr)
@@ -83,20 +90,37 @@ bool leaf_rename_requestor(struct leaf *f, struct message *m, struct codec_out *
     struct leaf_nodes *n = leaf_nodes_of(f);
     uint8_t room[CLIENT_INFO_ROOM];
     struct client_info info;
-    struct codec_out json = {.grow = delivery_text_grow}, rest = {.grow = delivery_text_grow};
     if (m->reply.len == 0 || m->hdr.len == 0 || !atomic_load(&n->has_aliases) ||
         !client_info_read(m->hdr, &info, room))
         return true;
-    if (write_info(n, &info, &json)) {
-        codec_headers_strip(&rest, m->hdr, SLICE_LIT(CLIENT_INFO_HEADER));
-        codec_headers_set_unchecked(hdr, codec_out_slice(&rest), SLICE_LIT(CLIENT_INFO_HEADER),
-                                    codec_out_slice(&json));
-        if (codec_out_ok(&rest) && codec_out_ok(hdr)) {
-            m->hdr = codec_out_slice(hdr);
-            m->body = NULL; /* The shared body still has the old headers. */
-        }
-    }
-    free(rest.ptr);
-    free(json.ptr);
-    return codec_out_ok(&json) && codec_out_ok(&rest) && codec_out_ok(hdr);
+    pthread_mutex_lock(&n->alias_lock);
+    const struct leaf_alias *a = *find(n, info.account);
+    if (a != NULL)
+        info.account = a->theirs;
+    const bool ok = a == NULL || replace_info(m, &info, hdr);
+    pthread_mutex_unlock(&n->alias_lock);
+    return ok;
+}
+
+bool leaf_may_name_requestor(const struct leaf *f, slice reply, slice hdr)
+{
+    slice value;
+    /* An accepted peer that calls itself a hub is not one by this server's choice. */
+    const bool is_own_hub = f->link.dial != NULL && f->link.peer.spoke;
+    return reply.len == 0 || hdr.len == 0 || is_own_hub || f->principal.account->system ||
+           !codec_headers_get(hdr, SLICE_LIT(CLIENT_INFO_HEADER), &value);
+}
+
+bool leaf_bind_requestor(const struct leaf *f, struct frame_message *received, struct codec_out *hdr)
+{
+    struct message *m = &received->message;
+    uint8_t room[CLIENT_INFO_ROOM];
+    struct client_info info;
+    if (leaf_may_name_requestor(f, m->reply, m->hdr) || !client_info_read(m->hdr, &info, room) ||
+        slice_eq(info.account, f->principal.account->name))
+        return true;
+    info.account = f->principal.account->name;
+    const bool ok = replace_info(m, &info, hdr);
+    message_sizes(m, &received->sizes);
+    return ok;
 }

@@ -460,6 +460,7 @@ bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool k
     const struct share *share = account_share(p->account);
     return !stamp_is_on(share) && leaf_size_fits(leaf_of(l), m->size, m->hdr_size) &&
            !is_letter_from_hub(l, slice_first(m->payload, m->hdr_size)) &&
+           leaf_may_name_requestor(leaf_of(l), m->reply, slice_first(m->payload, m->hdr_size)) &&
            !leads_to_api(leaf_of(l), m->reply) &&
            !has_targets(leaf_of(l), m->subject, m->reply, slice_first(m->payload, m->hdr_size),
                         slice_from(m->payload, m->hdr_size)) &&
@@ -527,6 +528,13 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     from.requeued = (via.len > 0 && l->peer.spoke && is_from_own_cluster(f, via)) ||
                     leaf_repeats_stream_import(f, &from, m.message.subject);
     frame_count_in(d, f->principal.account, ACCOUNT_LEAFS, &m.message);
+    struct codec_out bound = {.grow = delivery_text_grow};
+    if (!leaf_bind_requestor(f, &m, &bound)) {
+        free(bound.ptr);
+        frame_read_free(&m, &from);
+        link_refuse(l, "Protocol Violation", "out of memory");
+        return;
+    }
     if (traced_begin(&t, l, d, f->principal.account, &m.message)) {
         slice before = m.message.subject;
         delivery_map(d, f->principal.account, &m.message);
@@ -546,6 +554,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
         d->referral = NULL;
     }
     traced_end(&t, d);
+    free(bound.ptr);
     frame_read_free(&m, &from);
 }
 

@@ -524,6 +524,13 @@ void leaf_learn_alias(struct leaf *f);
 /* Rewrites the account in the message's Nats-Request-Info to the hub's name for it. The new headers are in
  * `hdr`, which the caller frees. Returns false on allocation failure. */
 bool leaf_rename_requestor(struct leaf *f, struct message *m, struct codec_out *hdr);
+/* Returns whether the peer's message needs no leaf_bind_requestor. Only a hub, or a leaf node in the system
+ * account, may speak for other accounts. */
+bool leaf_may_name_requestor(const struct leaf *f, slice reply, slice hdr);
+/* Sets the account in a received request's Nats-Request-Info to the connection's own. It returns as
+ * leaf_rename_requestor does. */
+struct frame_message;
+bool leaf_bind_requestor(const struct leaf *f, struct frame_message *received, struct codec_out *hdr);
 void leaf_aliases_free(struct leaf_nodes *n);
 
 /* ---- leaf_view.c ---- */

@@ -4,6 +4,7 @@
 #define FABRIC_FRAME_H
 
 #include "delivery/mqtt_capture.h"
+#include "delivery/peers.h"
 #include "fabric/link/link.h"
 
 /* Strings that frame_fill allocates for one frame. */
@@ -16,16 +17,17 @@ struct frame_texts {
  * whose frames name no origin. So such a frame begins its list of queue groups with a tag: FRAME_VIA and the
  * start of the originating leaf server's id. Routes and leaf connections pass the tag on. A leaf server that
  * has a route to the tagged server does not deliver the message to plain subscriptions again. Go servers
- * treat the tag as a queue group without members. */
-#define FRAME_VIA "$_VIA_."
+ * treat the tag as a queue group without members.
+ *
+ * The tag also keeps the message from isolated leaf nodes. For that, a message of an isolated one that has no
+ * such tag gets the prefix alone. */
+#define FRAME_VIA PEERS_VIA
 enum { FRAME_VIA_ID = 16 }; /* characters */
 
 /* Returns the FRAME_VIA tag of a received message, or an empty slice. */
 static inline slice frame_via(const struct origin *from)
 {
-    bool marked =
-        from->group_count > 0 && !from->imported && slice_starts(from->groups[0], SLICE_LIT(FRAME_VIA));
-    return marked ? from->groups[0] : SLICE_EMPTY;
+    return peers_via(from);
 }
 
 /* The names that precede a frame's queue groups. */

@@ -103,8 +103,12 @@ void link_close(struct link *l, const char *reason)
     if (l->conn.closing)
         return;
     const char *name = l->peer.name == NULL ? "" : l->peer.name;
-    link_log(l, LOG_INF, "%s connection closed: %s%s%s", l->kind->closed, reason,
-             name[0] != '\0' ? " - Remote: " : "", name);
+    char host[300] = "";
+    if (l->dial != NULL && !l->ended)
+        snprintf(host, sizeof host, "%sHost: %.*s:%u", name[0] != '\0' ? ", " : " - ",
+                 LOG_SLICE(dial_url(l->dial)->host), dial_url(l->dial)->port);
+    link_log(l, LOG_INF, "%s connection closed: %s%s%s%s", l->kind->closed, reason,
+             name[0] != '\0' ? " - Remote: " : "", name, host);
     l->reason = reason;
     shut(l, 0);
 }

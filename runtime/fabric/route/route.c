@@ -27,7 +27,11 @@ static void init(struct link *l)
 
 static void begin(struct link *l)
 {
-    link_log(l, LOG_INF, "Route connection created");
+    if (l->dial == NULL)
+        link_log(l, LOG_INF, "Route connection created");
+    else
+        link_log(l, LOG_INF, "Route connection created (%.*s:%u)", LOG_SLICE(dial_url(l->dial)->host),
+                 dial_url(l->dial)->port);
     route_begin_handshake(route_of(l));
 }
 

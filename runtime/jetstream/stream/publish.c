@@ -301,10 +301,14 @@ static bool route_publish(struct stream *s, const struct stream_publish *p, int6
     why.error = JS_OK;
     why.text[0] = 0;
     headers_read(&d.headers, e.message.hdr);
-    bool fast = !p->trace_only && e.message.reply.len > 0 && fast_position_read(&e.message, text, &place);
-    /* A trace-only message must not be added to a batch. */
-    bool batch =
-        header_value(&d.headers, HEADER_BATCH_ID).len > 0 && !(p->trace_only && s->config.allow_atomic);
+    const bool fast = e.message.reply.len > 0 && fast_position_read(&e.message, text, &place);
+    const bool batch = header_value(&d.headers, HEADER_BATCH_ID).len > 0;
+    if (p->trace_only && (fast || (batch && s->config.allow_atomic))) {
+        /* Only the trace tells of it. To the batch, the message is lost. */
+        js_fail_text(&why, JS_ERR_STREAM_STORE_FAILED, "batch publish does not support trace-only messages");
+        trace_outcome(&d);
+        return true;
+    }
     if (e.message.hdr.len > 0 &&
         (refuse_imported_dead_letter(&d) || (!fast && !batch && refuse_unread_dead_letter(&d))))
         return true;

@@ -36,12 +36,12 @@ bool js_importer_has_left(const struct hosted_consumer *c, slice subject)
     return p->was_seen && !is_there;
 }
 
-/* Only within a cluster does an account's name have one meaning, and is all interest known. */
-static void note_importer(struct hosted_consumer *c, const struct internal_msg *l)
+/* Beyond a leaf connection an account's name has another meaning. */
+void js_note_importer(struct hosted_consumer *c, const struct internal_msg *l)
 {
     struct client_info info;
     uint8_t room[CLIENT_INFO_ROOM];
-    if (l->from != FROM_ROUTE || !slice_starts(l->reply, SLICE_LIT("_R_.")) ||
+    if ((l->from != FROM_ROUTE && l->from != FROM_GATEWAY) || !slice_starts(l->reply, SLICE_LIT("_R_.")) ||
         !client_info_read(l->hdr, &info, room))
         return;
     const size_t size = l->reply.len + info.account.len + info.reply.len;
@@ -125,7 +125,7 @@ void early_pulls_release(void *hosted_consumer)
 bool early_pulls_hold(struct hosted_consumer *c, const struct internal_msg *l)
 {
     struct early_pulls *e = &c->early;
-    note_importer(c, l);
+    js_note_importer(c, l);
     if (l->reply.len == 0 || !may_have_overtaken(c->stream, l->from) || js_reply_has_interest(c, l->reply))
         return false;
     struct held_request *p = held_add(&e->queue, &e->budget, HELD_EARLY_PULLS, sizeof *p, l);

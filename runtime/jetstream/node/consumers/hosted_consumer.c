@@ -4,6 +4,7 @@
 #include "base/turn_work.h"
 #include "codec/ack_text.h"
 #include "delivery/receivers.h"
+#include "delivery/targets.h"
 #include "jetstream/config/effects.h"
 #include "jetstream/api/reset.h"
 #include "jetstream/config/consumer_settings.h"
@@ -601,6 +602,8 @@ bool hosted_consumer_serve(struct hosted_consumer *c, const struct internal_msg 
         return false; /* hosted_consumer_start or the stream resumes the queue. */
     if (l->tag == TAG_PULL && early_pulls_hold(c, l))
         return true;
+    if ((l->tag == TAG_ACK || l->tag == TAG_ACK_V2) && targets_asks_for_next(l->data))
+        js_note_importer(c, l);
     int64_t now = now_of(c);
     if (l->tag == TAG_RESET)
         return reset(c, &r, now);

@@ -91,6 +91,8 @@ struct early_pulls {
 
 /* Returns whether a message on the subject would reach a subscriber, also by a gateway's reply mapping. */
 bool js_reply_has_interest(const struct hosted_consumer *, slice subject);
+/* Remembers the worker's reply subject, if the request is a pull or +NXT that another server has imported. */
+void js_note_importer(struct hosted_consumer *, const struct internal_msg *);
 /* Returns whether the subject is the reply of an imported pull whose worker has left. */
 bool js_importer_has_left(const struct hosted_consumer *, slice subject);
 /* Returns true if it has copied the request, and gives it to the consumer later. */

@@ -124,6 +124,16 @@ static int by_text(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
+/* The Go server is older than 2.15.4. Its /varz lacks two members, and its /connz counts before it filters.
+ */
+static bool go_is_old;
+
+static bool has_narrow_filter(const char *path)
+{
+    return strstr(path, "cid=") != NULL || strstr(path, "user=") != NULL ||
+           strstr(path, "mqtt_client=") != NULL;
+}
+
 /* Status line, content type and body with masked values. `sorted`: the lines in no order, without commas. */
 static char *shape(const char *path, char *answer, bool sorted)
 {
@@ -139,6 +149,15 @@ static char *shape(const char *path, char *answer, bool sorted)
             snprintf(key, sizeof key, "%.*s", (int)(colon - quote - 1), quote + 1);
             if (strncmp(key, "midge_", strlen("midge_")) == 0) /* midge's own members */
                 continue;
+            if (go_is_old && (strcmp(key, "version") == 0 || strcmp(key, "max_connect_line") == 0))
+                continue;
+            if (go_is_old && strcmp(key, "key_algorithms") == 0) {
+                while (line != NULL && strchr(line, ']') == NULL)
+                    line = strtok_r(NULL, "\n", &save);
+                continue;
+            }
+            if (go_is_old && strcmp(key, "total") == 0 && has_narrow_filter(path))
+                mask(colon + 3);
             if (is_volatile(path, key) && colon[3] != '{' && colon[3] != '[')
                 mask(colon + 3);
         }
@@ -410,6 +429,10 @@ UNIT_ENTRY(argc, argv)
     config_folder_text("server.conf", config);
     start(&midge);
     start(&go);
+    char *varz = peer_get(&go, "/varz"), *own = peer_get(&midge, "/varz"); /* Both count the request. */
+    go_is_old = strstr(varz, "max_connect_line") == NULL;
+    free(varz);
+    free(own);
     play(&midge);
     play(&go);
     wait_for_closed(&midge, 2);
