@@ -98,6 +98,9 @@ async function watchFailures(tab, peers) {
     await peers[2].stop('SIGKILL');
     await sees(tab, '#banner.error', /Server \S+-2 is offline.*1 stream is offline: APP > SOLO.*1 stream has a replica that is offline or behind: APP > ORDERS/);
     await rows(tab, (r) => assert.deepEqual(r.map((s) => s.State), ['ok', 'ok', 'offline']));
+    await sees(tab, '#view', /Messagesat least \d/);
+    await tab.resize(1280, 300);
+    assert(await tab.run(() => [document.querySelector('#banner ul')].every((list) => list.scrollHeight <= list.clientHeight)), 'the banner hides a problem');
     await inspect(tab, 'dead-server');
     await click(tab, `${NODE}1`);
     await sees(tab, '#view', /Streams on this server.*ORDERS/);

@@ -153,14 +153,16 @@ function removeLeftovers({ js }, store) {
             return {
                 preview: failure
                     ? explain(failure)
-                    : recent.length > 0
-                      ? h(
-                            'p',
-                            '',
-                            `${plural(recentChunks, 'chunk')} of ${plural(recent.length, 'upload')} arrived within the last day. Removing those breaks an upload that still runs.`,
-                        )
-                      : chunks === 0 &&
-                        h('p', 'soft', found ? 'There are no such leftovers.' : 'Looking for leftovers…'),
+                    : [
+                          chunks === 0 &&
+                              h('p', 'soft', found ? 'There are no such leftovers.' : 'Looking for leftovers…'),
+                          recent.length > 0 &&
+                              h(
+                                  'p',
+                                  '',
+                                  `${plural(recentChunks, 'chunk')} of ${plural(recent.length, 'upload')} arrived within the last day. Removing those breaks an upload that still runs.`,
+                              ),
+                      ],
                 destroys:
                     chunks > 0
                         ? {

@@ -16,7 +16,7 @@ export default {
         await editKey(user, site, 'mine');
         await site.put('$KV.b.k', 'theirs');
         await user.click('Save');
-        await user.sees('Nothing was changed yet. Read the warning', 'dialog');
+        await user.sees('Nothing was changed yet', 'dialog');
         await user.tab.run(() => window.history.back());
         await user.sees('Not subscribed');
         await user.tab.run(() => window.history.forward());
@@ -50,6 +50,7 @@ export default {
                 const { x, y } = e.getBoundingClientRect();
                 return e.contains(document.elementFromPoint(x + 20, y + 20));
             })), [true, true]);
+            await user.sees('Nothing was changed yet. Read the warning', 'dialog');
         } finally {
             await user.tab.resize(1280, 800);
         }
