@@ -306,7 +306,7 @@ def batches(f):
 
 def sessions(f):
     for i in f.turns():
-        filters = b"".join(text(f"t/{i}/{k}/{'x' * 200}") + b"\1" for k in range(20))
+        filters = b"".join(text(f"t/{i}/{k}/{'x' * 200}") + b"\1" for k in range(200))
         f.connect("mqtt", device(f"s{i}") + mqtt(0x82, b"\0\1" + filters))
         if len(f.sockets) > 200:
             f.sockets.pop(0).close()

@@ -11,6 +11,7 @@
 #include "mqtt/retained/sync.h"
 
 #include "base/list.h"
+#include "base/memory_admit.h"
 #include "base/must.h"
 #include <stdlib.h>
 
@@ -388,6 +389,20 @@ static bool has_room(struct mqtt_session *s, const struct item *item, bool is_ne
     return false;
 }
 
+/* Returns whether the memory budget admits the filter, and logs a refusal. A filter of a stored queue stays
+ * in memory after the connection has ended. */
+static bool has_memory(struct mqtt_session *s, const struct item *item)
+{
+    enum { FILTER_BYTES = 512, KEY_COPIES = 4 };
+    const bool lasts = item->qos > 0 && !s->lifecycle.clean;
+    if (memory_admits(s->client->host->env->memory, lasts ? MEMORY_FOR_OBJECT : MEMORY_FOR_CLIENT,
+                      FILTER_BYTES + KEY_COPIES * (int64_t)item->key.len, 0))
+        return true;
+    log_limited(s->client->host->log, LOG_ERR,
+                "%s - Subscription refused: the server is near its memory limit", s->client->label);
+    return false;
+}
+
 /* Returns the code for SUBACK. */
 static uint8_t add_filter(struct mqtt_session *s, struct item *item)
 {
@@ -397,7 +412,7 @@ static uint8_t add_filter(struct mqtt_session *s, struct item *item)
     item->is_new = f == NULL;
     if (item->key.len == 0)
         return MQTT_BAD_FILTER;
-    if ((f == NULL || item->qos > f->qos) && !has_room(s, item, f == NULL))
+    if ((f == NULL || item->qos > f->qos) && (!has_room(s, item, f == NULL) || !has_memory(s, item)))
         return MQTT_QUOTA;
     bool was_stored = f != NULL && mqtt_filter_is_stored(f);
     if (!was_stored && item->qos > 0 && subject.len == item->key.len && mqtt_reader_lacks_rules(s, subject) &&

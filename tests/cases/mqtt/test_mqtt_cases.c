@@ -600,6 +600,25 @@ static void retained_payloads_take_a_quarter_of_the_memory_limit(void)
     end();
 }
 
+static void a_full_memory_takes_no_more_filters(void)
+{
+    static struct memory_budget budget = {.limit = 100 << 20, .measure = measure_nothing};
+    const slice refusal = SLICE_LIT("\x90\3\0\1\x80");
+    add_server("", JETSTREAM);
+    sim_env_base(sim_server_env(servers[0]))->memory = &budget;
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    budget.size = 89 << 20;
+    struct sim_client *c = log_in(0, 'n', false);
+    CU_ASSERT_TRUE(exchange(c, SUBSCRIBE_T, refusal) && has_logged("near its memory limit"));
+    CU_ASSERT_TRUE(exchange(c, SLICE_LIT("\x82\6\0\1\0\1a\0"), SLICE_LIT("\x90\3\0\1\0")));
+    budget.size = 94 << 20;
+    CU_ASSERT_TRUE(exchange(c, SLICE_LIT("\x82\6\0\1\0\1b\0"), refusal));
+    CU_ASSERT_TRUE(exchange(log_in(0, 's', true), SUBSCRIBE_T, SUBACK)); /* It has that filter already. */
+    budget.size = 0;
+    CU_ASSERT_TRUE(exchange(c, SUBSCRIBE_T, SUBACK));
+    end();
+}
+
 static void a_will_or_response_topic_that_fits_no_link_is_refused(void)
 {
     static uint8_t dots[33000], bytes[sizeof dots + 64], property[sizeof dots + 3];
@@ -1082,6 +1101,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_publisher_that_mixes_qos_is_not_held_for_each_round_trip),
     UNIT_TEST(a_login_creates_the_stream_of_retained_messages_again),
     UNIT_TEST(retained_payloads_take_a_quarter_of_the_memory_limit),
+    UNIT_TEST(a_full_memory_takes_no_more_filters),
     UNIT_TEST(a_will_or_response_topic_that_fits_no_link_is_refused),
     UNIT_TEST(a_message_that_has_expired_by_the_clock_of_another_domain_is_logged),
     UNIT_TEST(the_expiry_interval_0_means_no_expiry),
