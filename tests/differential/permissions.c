@@ -286,6 +286,11 @@ static bool step(struct user *u, unsigned n, int own, int free_user)
     if (kind == 0 && u->sub_count < SUBS) {
         const char *queue = draw(queues, 9);
         draw_subject(subject, true);
+        /* Where an entry's `*` meets the `>` of a subscription, midge accepts it and filters the deliveries.
+         * The Go server 2.15.1 refuses it at a deny entry, and 2.15.4 at an allow entry. */
+        char *last = &subject[strlen(subject) - 1];
+        if (!on_midge && *last == '>')
+            *last = '*';
         snprintf(line, sizeof line, "SUB %s %s %u\r\n", subject, queue, u->sub_count + 1);
         model_sub(u, subject, queue, want);
         say(want, "Q0\n");
