@@ -158,7 +158,7 @@ async function operatorMode(user) {
     await user.sees('connected', 'header');
     await site.ask('midge health --wait 60s');
 
-    await signIn(credentials(pair, jwtOf('viewer', { sub: { allow: ['_INBOX.>'] }, pub: { allow: VIEWER.match(/\$JS[^"]+/g) } })));
+    await signIn(credentials(pair, jwtOf('viewer', { sub: { allow: ['_INBOX.>'] }, pub: { allow: VIEWER.match(/\$(JS|MQTT)[^"]+/g) } })));
     await readOnly(user, site);
     await signIn(credentials(pair, jwtOf('guest', {}, { exp: now() + 15 })));
     await user.sees('The server has ended your session: User Authentication Expired');
