@@ -299,6 +299,10 @@ def message_ids(f):
     f.requests(lambda n: pub("file.x", b"", "r", f"Nats-Msg-Id: {n}{'x' * 2000}\r\n"), 500)
 
 
+def short_message_ids(f):
+    f.requests(lambda n: b"HPUB file.x 37 37\r\nNATS/1.0\r\nNats-Msg-Id: %010d\r\n\r\n\r\n" % n, 10000)
+
+
 def batches(f):
     f.requests(lambda n: pub("file.x", bytes(30000), "r",
                              f"Nats-Batch-Id: b{n % 40}\r\nNats-Batch-Sequence: {n // 40 + 1}\r\n"), 40)
@@ -329,7 +333,7 @@ def monitoring(f):
 FLOODS = [connections, heads, nats_uploads, http_uploads, mqtt_uploads, compressed_uploads, subscriptions,
           slow_subscribers, streams, file_streams, consumers, pulls, lists, subject_lists, gets, direct_gets,
           unread_consumers, memory_messages, file_messages, subjects, message_ids, batches, sessions, retained_values,
-          monitoring, large_requests]
+          monitoring, large_requests, short_message_ids]
 
 
 def prepare(c):

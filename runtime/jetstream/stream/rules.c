@@ -2,7 +2,7 @@
 #include "jetstream/stream/mqtt.h"
 #include "jetstream/stream/stream_private.h"
 
-#include "base/memory_budget.h"
+#include "base/memory_admit.h"
 #include "jetstream/stream/redriven_copies.h"
 #include "base/duration.h"
 #include "jetstream/consumer/dead_copy.h"
@@ -354,12 +354,25 @@ static bool index_has_room(const struct incoming *d)
            (st.num_subjects * d->subject.len < (uint64_t)b->limit / 32 || memory_budget_admits(b, 0));
 }
 
+/* The table of IDs doubles when it is full, and no ID may leave it early. The check begins before that,
+ * because the messages in flight add theirs later. A small table cannot be the cause of a shortage. */
+static bool ids_have_room(const struct incoming *d)
+{
+    enum { ENTRY_BYTES = 36, SMALL_PART = 256 };
+    struct memory_budget *b = (struct memory_budget *)(uintptr_t)d->s->options.memory;
+    const size_t cap = d->s->ids.ring.cap;
+    if (header_value(&d->headers, HEADER_MSG_ID).len == 0 || b == NULL || d->s->ids.count < cap - cap / 8)
+        return true;
+    const int64_t doubled = 2 * (int64_t)cap * ENTRY_BYTES;
+    return doubled < b->limit / SMALL_PART || memory_admits(b, MEMORY_FOR_OBJECT, 0, doubled);
+}
+
 enum verdict rule_server_room(struct incoming *d)
 {
     const struct stream_quota *q = &d->s->options.quota;
     bool has_room = q->server_has_room(q->ctx, false) ||
                     (replaces_in_memory(d) && q->server_has_room(q->ctx, true)) || mqtt_drain_admits(d);
-    has_room = has_room && (index_has_room(d) || !adds_to_file_index(d));
+    has_room = has_room && (index_has_room(d) || !adds_to_file_index(d)) && ids_have_room(d);
     return has_room ? check_disk_room(d) : refuse(d, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 

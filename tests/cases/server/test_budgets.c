@@ -534,7 +534,31 @@ static void a_full_member_gets_no_stream_or_consumer(void)
     close_limited();
 }
 
+static void publish_ids(struct sim_client *c, unsigned from, unsigned to)
+{
+    for (unsigned i = from; i < to; i++)
+        sim_client_send(c, "HPUB s.1 _A.1 31 31\r\nNATS/1.0\r\nNats-Msg-Id: %04u\r\n\r\n\r\n", i);
+}
+
+static void the_table_of_ids_does_not_grow_past_the_limit(void)
+{
+    open_limited();
+    create_stream("file");
+    struct sim_client *c = rig_client(&rig, 0, false);
+    set_base(89);
+    publish_ids(c, 0, 2000);
+    const unsigned refused = read_all(c, "10023");
+    CU_ASSERT(refused > 1000 && refused < 1500);
+    CU_ASSERT(rig_expect(&rig, 0, "s.1", "x", "\"seq\":") && strstr(rig.reply, "error") == NULL);
+    set_base(50);
+    publish_ids(c, 0, 2000);
+    CU_ASSERT_EQUAL(read_all(c, "duplicate"), 2000 - refused);
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.INFO.S", "", "\"messages\":2001,"));
+    close_limited();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(the_table_of_ids_does_not_grow_past_the_limit),
     UNIT_TEST(a_flood_of_requests_is_slowed),
     UNIT_TEST(a_full_member_gets_no_stream_or_consumer),
     UNIT_TEST(unfinished_messages_keep_to_the_memory_limit),
