@@ -131,7 +131,7 @@ static void settle_waiting(struct raft *r)
         if (raft_boot(r) == 0)
             ask = true;
         else if (!raft_recently_removed(r, p->id))
-            raft_add_peer(r, p->id);
+            (void)raft_add_peer(r, p->id); /* A refused peer is added when it replies again. */
     }
     if (ask)
         raft_heartbeat(r);
@@ -164,7 +164,8 @@ void raft_changes_committed(struct raft *r)
         raft_transfer_and_leave(r);
         r->retired = r->cfg.managed;
     } else {
-        raft_step_down(r, 0, &(struct raft_peers){0});
+        /* This fails only if this member does not lead. */
+        (void)raft_step_down(r, 0, &(struct raft_peers){0});
     }
 }
 

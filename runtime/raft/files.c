@@ -86,7 +86,7 @@ static int replace_by(const struct raft_files *f, const char *folder, const char
     if (rc == 0)
         rc = disk_sync_dir(f->disk, dir);
     if (rc != 0)
-        disk_unlink(f->disk, tmp); /* the error that counts is rc */
+        (void)disk_unlink(f->disk, tmp); /* the error that counts is rc */
     return rc;
 }
 

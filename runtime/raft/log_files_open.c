@@ -16,7 +16,8 @@ static int note_block(void *ctx, const char *name, bool is_dir)
     char *end, path[DISK_PATH_MAX];
     unsigned long number = strtoul(name, &end, 10);
     if (!is_dir && strcmp(end, ".blk.tmp") == 0 && files_path(path, w->l->dir, name))
-        disk_unlink(w->l->disk, path); /* a copy that was not finished; if it stays it is in nobody's way */
+        (void)disk_unlink(w->l->disk,
+                          path); /* a copy that was not finished; if it stays it is in nobody's way */
     if (is_dir || name[0] < '1' || name[0] > '9' || strcmp(end, ".blk") != 0 || number >= UINT32_MAX)
         return 0;
     struct block b = {.number = (uint32_t)number,

@@ -467,30 +467,30 @@ static void settle(struct raft_node *n)
     struct later l = n->later;
     while (l.failed || l.unreadable || l.applied || l.missing > 0 || l.damaged > 0) {
         n->later = (struct later){0};
-        struct raft_event e = {.now = n->now};
+        struct raft_event e = {.now = n->now}; /* These events are reports, so their results mean nothing. */
         if (l.failed) {
             e.type = RAFT_EV_DISK_FAILED;
-            step(n, &e, NULL);
+            (void)step(n, &e, NULL);
         }
         if (l.missing > 0) {
             e.type = RAFT_EV_DAMAGED;
             e.index = l.missing;
-            step(n, &e, NULL);
+            (void)step(n, &e, NULL);
         }
         if (l.applied) {
             e.type = RAFT_EV_APPLIED;
             e.index = l.processed_index;
             e.applied = l.applied_index;
-            step(n, &e, NULL);
+            (void)step(n, &e, NULL);
         }
         if (l.damaged > 0) {
             e.type = RAFT_EV_DAMAGED;
             e.index = l.damaged;
-            step(n, &e, NULL);
+            (void)step(n, &e, NULL);
         }
         if (l.unreadable) {
             e.type = RAFT_EV_SNAPSHOT_UNREADABLE;
-            step(n, &e, NULL);
+            (void)step(n, &e, NULL);
         }
         l = n->later;
     }
@@ -584,7 +584,7 @@ bool raft_node_shared_message(struct raft_node *n, int64_t now, slice subject, s
 void raft_node_tick(struct raft_node *n, int64_t now, int64_t wall)
 {
     n->wall = wall;
-    raft_node_event(n, &(struct raft_event){.type = RAFT_EV_TICK, .now = now}, NULL);
+    raft_node_notify(n, &(struct raft_event){.type = RAFT_EV_TICK, .now = now});
 }
 
 void raft_node_applied(struct raft_node *n, int64_t now, uint64_t processed, uint64_t applied)
@@ -867,7 +867,7 @@ void raft_node_adopt(struct raft_node *n, void *ctx, int64_t wall)
 void raft_node_start(struct raft_node *n, int64_t now)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
-    raft_node_event(n, &(struct raft_event){.type = RAFT_EV_START, .now = now}, NULL);
+    raft_node_notify(n, &(struct raft_event){.type = RAFT_EV_START, .now = now});
     raft_node_sync(n, now);
 }
 

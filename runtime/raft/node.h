@@ -98,6 +98,12 @@ void raft_node_tick(struct raft_node *n, int64_t now, int64_t wall);
 bool raft_node_time_of(struct raft_node *n, uint64_t index, int64_t *wall);
 /* Any other event. */
 enum raft_rc raft_node_event(struct raft_node *n, const struct raft_event *e, uint64_t *index);
+/* Passes an event whose refusal needs no handling, because it no longer applies, or because the caller
+ * repeats it until it has had its effect. The host learns of a failed write in any case. */
+static inline void raft_node_notify(struct raft_node *n, const struct raft_event *e)
+{
+    (void)raft_node_event(n, e, NULL);
+}
 /* Processed and applied so far. */
 void raft_node_applied(struct raft_node *n, int64_t now, uint64_t processed, uint64_t applied);
 

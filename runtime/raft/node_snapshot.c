@@ -99,7 +99,7 @@ static void on_written(struct storage_job *job, int rc)
     raft_ahead_clear(&n->held);
     /* A follower may have begun to catch up from the log meanwhile. The log is then not compacted. */
     if (rc == 0 && !is_leaders && !s->is_void && get_snapshot_head(n, false, &head) == RAFT_OK)
-        report_snapshot_saved(n, n->now, index, len);
+        (void)report_snapshot_saved(n, n->now, index, len); /* A refusal only leaves the log longer. */
     if (s->ended != NULL)
         s->ended(n->ctx);
     else if (n->draft.wanted)

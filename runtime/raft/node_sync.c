@@ -207,7 +207,7 @@ void raft_node_sync_end(struct raft_node *n, int64_t now)
         n->error = n->sync.rc;
         e.type = RAFT_EV_DISK_FAILED;
     }
-    raft_node_event(n, &e, NULL);
+    raft_node_notify(n, &e);
 }
 
 static void note_done(void *ctx)

@@ -642,12 +642,12 @@ void raft_group_start(struct raft_shard *s, const struct raft_node_config *confi
     recount(g);
     *out = g;
     if (raft_node_has_port(node)) /* What the start saves joins the next group commit. */
-        raft_node_event(node, &(struct raft_event){.type = RAFT_EV_START, .now = now_of(s)}, NULL);
+        raft_node_notify(node, &(struct raft_event){.type = RAFT_EV_START, .now = now_of(s)});
     else
         raft_node_start(node, now_of(s));
     if (s->leaves)
-        raft_node_event(g->node, &(struct raft_event){.type = RAFT_EV_OBSERVER, .now = now_of(s), .on = true},
-                        NULL);
+        raft_node_notify(g->node,
+                         &(struct raft_event){.type = RAFT_EV_OBSERVER, .now = now_of(s), .on = true});
 }
 
 static void leave_sync_list(struct raft_group *g)
@@ -705,7 +705,7 @@ static void tell_all(struct raft_shard *s, const struct raft_event *e)
 {
     for (struct raft_group *g = s->groups; g != NULL; g = g->next) {
         if (!g->closing)
-            raft_node_event(g->node, e, NULL);
+            raft_node_notify(g->node, e);
     }
 }
 

@@ -89,7 +89,7 @@ void raft_transfer_and_leave(struct raft *r)
 {
     struct raft_peers all = {0};
     if (r->role == RAFT_LEADER)
-        raft_step_down(r, 0, &all);
+        (void)raft_step_down(r, 0, &all); /* This fails only if this member does not lead. */
     else if (r->role == RAFT_CANDIDATE)
         raft_become_follower(r, 0);
     r->observer = true;

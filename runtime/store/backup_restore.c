@@ -62,9 +62,9 @@ void restore_free(struct restore *r)
         return;
     tar_close(&r->tar);
     if (r->store != NULL)
-        store_destroy(r->store);
+        (void)store_destroy(r->store); /* The staging directory is removed next. */
     if (!r->in_place)
-        files_remove_tree(r->disk, r->opt.staging);
+        (void)files_remove_tree(r->disk, r->opt.staging); /* What stays is unused, and only takes room. */
     backup_reader_free(&r->reader);
     buf_free(&r->deferred);
     free(r);
@@ -353,7 +353,7 @@ enum store_rc restore_new(const struct restore_options *o, struct restore **out)
         *out = r;
         return rc;
     }
-    files_remove_tree(r->disk, o->staging);
+    (void)files_remove_tree(r->disk, o->staging); /* What stays is unused, and only takes room. */
     free(r);
     return rc;
 }
@@ -444,8 +444,8 @@ static enum store_rc check_tar_consumers(struct restore *r)
             rc = damaged ? STORE_BAD_STATE : rc;
         }
         if (rc != STORE_OK)
-            backup_reader_fail(&r->reader, rc, "error restoring consumer [\"%s\"]: %s", l.names[i],
-                               why[0] != 0 ? why : store_rc_text(rc));
+            (void)backup_reader_fail(&r->reader, rc, "error restoring consumer [\"%s\"]: %s", l.names[i],
+                                     why[0] != 0 ? why : store_rc_text(rc));
     }
     files_free_list(&l);
     return rc;
@@ -486,7 +486,7 @@ static enum store_rc move_into_place(struct restore *r)
     rc = files_rc(disk_sync_dir(r->disk, parent));
     /* It is not said to be there, so it must not be. Back first, so that no crash leaves a part of it. */
     if (rc != STORE_OK && disk_rename(r->disk, dir, r->opt.staging) != 0)
-        files_remove_tree(r->disk, dir);
+        (void)files_remove_tree(r->disk, dir); /* What stays is unused, and only takes room. */
     r->in_place = rc == STORE_OK;
     return rc;
 }
@@ -511,6 +511,6 @@ enum store_rc restore_finish(struct restore *r)
     if (rc == STORE_OK)
         rc = move_into_place(r);
     if (rc != STORE_OK && r->reader.why[0] == 0)
-        backup_reader_fail(&r->reader, rc, "%s", store_rc_text(rc));
+        (void)backup_reader_fail(&r->reader, rc, "%s", store_rc_text(rc));
     return rc;
 }

@@ -128,7 +128,7 @@ static enum store_rc write_beside(struct disk *d, const char *path, slice bytes,
     if (rc == STORE_OK)
         rc = files_rc(disk_rename(d, tmp, path));
     if (rc != STORE_OK)
-        disk_unlink(d, tmp); /* what is left of it is in nobody's way */
+        (void)disk_unlink(d, tmp); /* what is left of it is in nobody's way */
     return rc;
 }
 
@@ -187,7 +187,7 @@ enum store_rc files_renew(struct disk *d, const char *path, uint64_t size, const
         if (rc == 0)
             rc = disk_rename(d, tmp, path);
         if (rc < 0)
-            disk_unlink(d, tmp); /* what is left of it is in nobody's way */
+            (void)disk_unlink(d, tmp); /* what is left of it is in nobody's way */
     }
     disk_close(old);
     return files_rc(rc < 0 ? rc : disk_sync_dir(d, dir));

@@ -895,7 +895,7 @@ static int remove_segments(struct journal *j)
     for (uint64_t g = j->oldest; rc == 0 && g <= last; g++)
         rc = remove_segment(j, g, false);
     files_path(path, j->dir, SPARE);
-    disk_unlink(j->disk, path);
+    (void)disk_unlink(j->disk, path); /* A file that stays is unused. */
     return rc;
 }
 

@@ -224,7 +224,7 @@ void tier_save_turn(struct tier *t)
     if (v->batch == NULL || v->batch->started)
         return;
     /* The result is ignored here, because the store reports a failure to tier_local_progress. */
-    store_commit(t->local);
+    (void)store_commit(t->local);
     store_progress(t->local, &p);
     v->batch->started = p.durable >= v->batch->local_mark && !v->rolled_back;
     if (v->batch->started)

@@ -3,6 +3,7 @@
 
 #include "base/duration.h"
 #include "base/time_text.h"
+#include "base/errtext.h"
 #include "fabric/leaf/leaf_nodes.h"
 #include "identity/check.h"
 #include "identity/trust_count.h"
@@ -11,6 +12,7 @@
 #include "server/operator/resolver_url.h"
 #include "server/operator/jwt_account_demands_private.h"
 #include "server/operator/jwt_account_set_private.h"
+#include <errno.h>
 #include <midge/quote.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -237,9 +239,14 @@ static void load_stored(struct jwt_accounts *t, struct jwt_account_set *s, struc
     if (!o->jetstream.enabled || o->jetstream.store_dir.len == 0)
         return;
     int n = snprintf(path, sizeof path, "%.*s/jetstream", LOG_SLICE(o->jetstream.store_dir));
-    if (n > 0 && (size_t)n < sizeof path)
-        /* An error is ignored: the directory does not exist before the first start. */
-        disk_list(t->config.host->env->disk, path, on_stored, &stored);
+    const int rc = n > 0 && (size_t)n < sizeof path
+                       ? disk_list(t->config.host->env->disk, path, on_stored, &stored)
+                       : -ENAMETOOLONG;
+    if (rc < 0 && rc != -ENOENT) /* The directory does not exist before the first start. */
+        log_wrn(
+            t->config.host->log,
+            "The accounts of the JetStream store cannot be listed, so each is loaded at its first login: %s",
+            errtext(rc, (char[ERRTEXT_MAX]){0}));
 }
 
 /* A leaf remote connects without a local login. An account that only a remote resolver has is fetched when

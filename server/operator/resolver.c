@@ -227,7 +227,7 @@ static int write_file(struct resolver *r, slice name, const char *suffix, slice 
     if (rc == 0)
         rc = disk_rename(r->disk, made, path);
     if (rc < 0) {
-        disk_unlink(r->disk, made);
+        (void)disk_unlink(r->disk, made); /* A file that stays is unused. */
         return rc;
     }
     return disk_sync_dir(r->disk, r->dir);

@@ -64,9 +64,9 @@ static double store_appends(const char *dir, size_t count)
         uint64_t seq;
         check(store_append(s, &a, a.ts, &seq) == STORE_OK, "append");
         if (i % 64 == 0)
-            store_commit(s);
+            (void)store_commit(s);
     }
-    store_commit(s);
+    (void)store_commit(s);
     t = cpu_now() - t;
     check(store_destroy(s) == STORE_OK, "destroy");
     shard_stop(&sh);
@@ -138,7 +138,7 @@ static double durable_appends(size_t streams, uint64_t flight, double duration)
                 check(store_append(all[i], &a, 1, &seq) == STORE_OK, "append");
             }
             if (more)
-                store_commit(all[i]);
+                (void)store_commit(all[i]);
         }
         shard_poll(&sh);
     }
@@ -343,7 +343,7 @@ static void bench_subjects(void)
         uint64_t seq;
         check(store_append(s, &a, a.ts, &seq) == STORE_OK, "append");
     }
-    store_commit(s);
+    (void)store_commit(s);
     double memory = rss_mib() - before, slowest = 0;
     printf("a million subjects: %.0f MiB more, cache of 16 MiB included (target <= 150 MiB)\n", memory);
     row("a million subjects", "<= 150 MiB", memory <= 150, "%.0f MiB", memory);
@@ -390,7 +390,7 @@ static void bench_flow(void)
             check(store_append(s, &a, 1, &seq) == STORE_OK, "append");
             written += sizeof body;
         }
-        store_commit(s);
+        (void)store_commit(s);
         storage_poll(sh.host.port);
         size_t n;
         while (store_batch(s, STORE_ALL, read_from, msgs, 64, &n, &read_from) == STORE_OK && n > 0)

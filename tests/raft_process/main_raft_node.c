@@ -362,7 +362,7 @@ static void network_up(struct net_task *task, struct net_loop *loop)
         if (shard_of(q) != s)
             continue;
         e.now = raft_group_now(q->group);
-        raft_node_event(raft_group_node(q->group), &e, NULL);
+        (void)raft_node_event(raft_group_node(q->group), &e, NULL);
     }
 }
 

@@ -105,7 +105,7 @@ struct disk *operator_disk(struct operator_rig *o, unsigned server)
 bool operator_is_refused(struct operator_rig *o, unsigned server, const struct operator_config *c)
 {
     struct sim_disk *disk = sim_server_disk(o->rig.servers[server]);
-    disk_unlink(sim_disk_base(disk), OPERATOR_DIR "/" DIR_LOCK_FILE); /* A crash leaves it. */
+    (void)disk_unlink(sim_disk_base(disk), OPERATOR_DIR "/" DIR_LOCK_FILE); /* A crash leaves it. */
     uint64_t before = sim_disk_digest(disk);
     return !operator_start(o, server, c) && sim_disk_digest(disk) == before;
 }

@@ -517,7 +517,7 @@ static bool apply_index(struct stream_group *g, struct committed *c, int64_t now
     if (c->is_state) {
         bool done = take_state(g, c->index, c->state, false, now);
         /* The store is committed now, because the log can no longer supply its unwritten changes. */
-        store_commit(stream_store(g->stream));
+        (void)store_commit(stream_store(g->stream));
         g->has_state = true;
         g->saved_failed = g->failed;
         return done;

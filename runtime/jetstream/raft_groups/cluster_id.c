@@ -372,7 +372,7 @@ static bool yield(struct js_cluster *c, slice members)
     log_wrn(c->options.log, "JetStream gives up the empty cluster that this server has founded: another "
                             "server has the data of an earlier one, "
                             "in which this server was a member");
-    js_group_event(c->meta.group, (struct raft_event){.type = RAFT_EV_TICK});
+    js_group_notify(c->meta.group, (struct raft_event){.type = RAFT_EV_TICK});
     return true;
 }
 

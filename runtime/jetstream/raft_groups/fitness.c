@@ -147,7 +147,7 @@ bool js_group_review(struct js_cluster *c, struct raft_group *g, const struct js
     if (s.role == RAFT_CLOSED)
         atomic_store(&c->fitness.has_closed, true);
     if (yields != s.yields)
-        js_group_event(g, (struct raft_event){.type = RAFT_EV_YIELD, .on = yields});
+        js_group_notify(g, (struct raft_event){.type = RAFT_EV_YIELD, .on = yields});
     bool lags = lag != NULL && lag->since != 0 && raft_group_now(g) - lag->since >= LAG_TOLERATED;
     return yields && s.role == RAFT_LEADER && (lags || js_cluster_disk_fails(c));
 }

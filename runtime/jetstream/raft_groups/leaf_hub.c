@@ -84,7 +84,7 @@ static void on_hub_separate(struct net_task *task, struct net_loop *l)
     js_hub_save(c);
     if (c->meta.group == NULL)
         return; /* The meta group will be opened with the right to campaign. */
-    js_group_event(c->meta.group, (struct raft_event){.type = RAFT_EV_OBSERVER});
+    js_group_notify(c->meta.group, (struct raft_event){.type = RAFT_EV_OBSERVER});
     js_meta_campaign(c);
 }
 

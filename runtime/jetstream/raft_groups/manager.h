@@ -120,6 +120,11 @@ static inline enum raft_rc js_group_event(struct raft_group *g, struct raft_even
     e.now = raft_group_now(g);
     return raft_node_event(raft_group_node(g), &e, NULL);
 }
+/* [shard] Like js_group_event, for the events of raft_node_notify. */
+static inline void js_group_notify(struct raft_group *g, struct raft_event e)
+{
+    (void)js_group_event(g, e);
+}
 /* [shard] Returns the account that carries the group's traffic. It is valid until the accounts change. */
 struct account *js_group_account(const struct js_cluster *, const struct raft_group *);
 /* [shard] Transfers leadership to the peer `preferred` or, if that is 0 or not live, to the best peer that is

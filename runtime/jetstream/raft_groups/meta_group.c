@@ -80,7 +80,7 @@ static void check_size(struct js_cluster *c)
     if (s.peers.count >= s.size || online < s.size || with >= s.size)
         return;
     log_dbg(c->options.log, "Adjusting JetStream cluster size from %u to %zu", s.size, with);
-    js_group_event(c->meta.group, (struct raft_event){.type = RAFT_EV_BOOT_SIZE, .index = with});
+    js_group_notify(c->meta.group, (struct raft_event){.type = RAFT_EV_BOOT_SIZE, .index = with});
 }
 
 static void report_leader(struct js_cluster *c)
@@ -199,7 +199,7 @@ static void lower_boot_size(struct js_cluster *c, const struct raft_status *s)
         return;
     log_inf(c->options.log, "Adjusting JetStream expected peer set size to %zu from original %u", with,
             s->size);
-    js_group_event(c->meta.group, (struct raft_event){.type = RAFT_EV_BOOT_SIZE, .index = with});
+    js_group_notify(c->meta.group, (struct raft_event){.type = RAFT_EV_BOOT_SIZE, .index = with});
 }
 
 static void campaign(void *);
@@ -222,7 +222,7 @@ static void campaign(void *ctx)
     js_group_status(c->meta.group, &s);
     if (s.leader != 0 || s.had_leader || s.observer || c->meta.campaigns++ == CAMPAIGNS)
         return;
-    js_group_event(c->meta.group, (struct raft_event){.type = RAFT_EV_CAMPAIGN});
+    js_group_notify(c->meta.group, (struct raft_event){.type = RAFT_EV_CAMPAIGN});
     campaign_within(c, NS_PER_SECOND, 2 * NS_PER_SECOND);
 }
 
@@ -275,7 +275,7 @@ void js_meta_campaign(struct js_cluster *c)
 void js_meta_heartbeat(struct js_cluster *c)
 {
     if (c->meta.group != NULL)
-        js_group_event(c->meta.group, (struct raft_event){.type = RAFT_EV_HEARTBEAT});
+        js_group_notify(c->meta.group, (struct raft_event){.type = RAFT_EV_HEARTBEAT});
 }
 
 /* ---- lifecycle ---- */

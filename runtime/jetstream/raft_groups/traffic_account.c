@@ -80,7 +80,7 @@ static void update_traffic_account(struct js_wire *w, struct traffic *s)
     if (to == from || (to = account_ref(to)) == NULL)
         return;
     s->account = to;
-    js_group_event(s->group, (struct raft_event){.type = RAFT_EV_RESUBSCRIBE});
+    js_group_notify(s->group, (struct raft_event){.type = RAFT_EV_RESUBSCRIBE});
     account_unref(from, &w->delivery->loop->reader);
 }
 

@@ -202,7 +202,7 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
 
 static void join(struct raft_group *g)
 {
-    js_group_event(g, (struct raft_event){.type = RAFT_EV_NETWORK, .on = true});
+    js_group_notify(g, (struct raft_event){.type = RAFT_EV_NETWORK, .on = true});
 }
 
 void js_wire_join(struct js_wire *w, struct raft_group *g)

@@ -115,7 +115,11 @@ static enum verdict admit_limits(struct incoming *d)
         return VERDICT_LATER;
     if (rc == STORE_OK && (c->discard_new_per_subject || copy.never_evicts) && c->max_msgs_per_subject > 0 &&
         header_value(&d->headers, HEADER_ROLLUP).len == 0) {
-        store_subject_state(d->s->store, d->subject, &on);
+        /* The count can be known although the read of the subject's first or last message has failed. */
+        const enum store_rc read = store_subject_state(d->s->store, d->subject, &on);
+        if (read != STORE_OK && read != STORE_NOT_FOUND && on.msgs == 0)
+            return read == STORE_AGAIN ? VERDICT_LATER
+                                       : refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(read));
         msgs = on.msgs + count_in_flight(&d->s->inflight, d->subject) +
                count_in_flight(d->batch, d->subject) + 1;
         uint64_t most = (uint64_t)c->max_msgs_per_subject;

@@ -401,7 +401,8 @@ static void repeat_rollup(struct stream *s, struct incoming *d, uint64_t seq)
 {
     (void)rule_rollup(d);
     if (d->rollup != ROLLUP_NONE)
-        remove_older(s, d->rollup == ROLLUP_SUBJECT ? d->subject : SLICE_EMPTY, seq);
+        /* It logs a failure, and the older messages then stay. */
+        (void)remove_older(s, d->rollup == ROLLUP_SUBJECT ? d->subject : SLICE_EMPTY, seq);
 }
 
 enum stream_applied stream_replay(struct stream *s, const struct stream_entry *e, uint64_t seq, bool finish)

@@ -323,7 +323,8 @@ static bool replaces_in_memory(const struct incoming *d)
     if (c->storage != STORE_MEMORY)
         return false;
     store_state(d->s->store, &st);
-    store_subject_state(d->s->store, d->subject, &on);
+    /* A memory store fails only for a subject without messages. */
+    (void)store_subject_state(d->s->store, d->subject, &on);
     enum rollup rollup = stream_allows_rollups(c) ? rollup_requested(d) : ROLLUP_NONE;
     if ((rollup == ROLLUP_ALL && st.msgs > 0) || (rollup == ROLLUP_SUBJECT && on.msgs > 0) ||
         (c->max_msgs_per_subject > 0 && on.msgs >= (uint64_t)c->max_msgs_per_subject))

@@ -556,9 +556,9 @@ static void maintain(struct stream *s, int64_t now)
     }
     if (s->maintain_at == STORE_TIME_NONE || s->maintain_at > now)
         return;
-    store_commit(s->store);
+    (void)store_commit(s->store); /* The store reports a failure with its progress. */
     /* The store logs a failure, and retries at the next maintenance. */
-    store_maintain(s->store, stream_wall(s, now));
+    (void)store_maintain(s->store, stream_wall(s, now));
     if (stream_roll_back(s, now))
         retention_retry(s);
     removals_repeat(s, now);
@@ -650,7 +650,7 @@ void stream_turn(struct stream *s, int64_t now)
     const int64_t copies_at = mqtt_copies_turn(s, now);
     history_turn(s);
     if (!may_defer_commit(s))
-        store_commit(s->store); /* on_progress reports a failure. */
+        (void)store_commit(s->store); /* on_progress reports a failure. */
     stream_roll_back(s, now);
     more |= s->tier != NULL && stream_visible(s) > tier_saw; /* A tier evicts only for visible messages. */
     reply_send_due(s);

@@ -464,7 +464,7 @@ enum store_rc file_store_open(const struct file_store_options *o, struct store *
     enum store_rc rc = open_all(fs, o);
     if (rc != STORE_OK) {
         if (fs->blocks != NULL)
-            fs_wait_idle(fs);
+            (void)fs_wait_idle(fs); /* Only the end of the jobs matters here. */
         fs_free(fs);
         return rc;
     }

@@ -159,7 +159,7 @@ int tool_bench(struct tool *t)
         storage_close(storage);
         store_cache_free(r.host.cache);
     }
-    files_remove_tree(so.disk, top);
+    (void)files_remove_tree(so.disk, top); /* What stays is unused, and only takes room. */
     free(r.body);
     free(t->buffer.ptr);
     if (rc != STORE_OK)

@@ -394,7 +394,7 @@ static void tell_lost(struct salvage_run *r, struct opened *o)
     size_t count = 0;
     uint64_t bytes = 0;
     char text[128];
-    store_lost_data(o->store, lost, 64, &count, &bytes);
+    (void)store_lost_data(o->store, lost, 64, &count, &bytes); /* It only copies a list from memory. */
     for (size_t i = 0; i < count && i < 64; i++) {
         snprintf(text, sizeof text, "messages %llu to %llu are lost", (unsigned long long)lost[i].first,
                  (unsigned long long)lost[i].last);

@@ -21,7 +21,8 @@ static uint64_t consumer_folders(struct tree *tree, const struct tree_stream *s)
     char obs[DISK_PATH_MAX];
     uint64_t n = 0;
     if (files_path(obs, s->dir, "obs"))
-        disk_list(tree->disk, obs, count_folder, &n);
+        /* A directory that cannot be listed counts as empty. */
+        (void)disk_list(tree->disk, obs, count_folder, &n);
     return n;
 }
 

@@ -177,7 +177,7 @@ uint64_t tree_stream_bytes(struct tree *t, const struct tree_stream *s, uint64_t
     char msgs[DISK_PATH_MAX];
     struct sizes sizes = {.disk = t->disk, .dir = msgs};
     if (files_path(msgs, s->dir, "msgs"))
-        disk_list(t->disk, msgs, add_size, &sizes); /* a stream without blocks has none */
+        (void)disk_list(t->disk, msgs, add_size, &sizes); /* a stream without blocks has none */
     *files = sizes.files;
     return sizes.bytes;
 }
@@ -317,7 +317,7 @@ void opened_close(struct opened *o)
 {
     o->log = NULL;
     if (o->store != NULL)
-        store_close(o->store, 0); /* into the overlay */
+        (void)store_close(o->store, 0); /* into the overlay */
     stream_config_free(&o->config);
     meta_free(&o->meta);
     *o = (struct opened){0};

@@ -404,8 +404,8 @@ static void servers_without_jetstream_do_not_count(void)
     for (int i = 0; i < SERVERS; i++) {
         const struct js_cluster *its = js_node_cluster(sim_server_core(c.servers[i])->jetstream);
         if (js_cluster_leads(its))
-            js_group_event(js_cluster_meta(its),
-                           (struct raft_event){.type = RAFT_EV_BOOT_SIZE, .index = SERVERS + 2});
+            (void)js_group_event(js_cluster_meta(its),
+                                 (struct raft_event){.type = RAFT_EV_BOOT_SIZE, .index = SERVERS + 2});
     }
     CU_ASSERT(sim_client_ask(c.operator, JSZ, "", "\"cluster_size\":5", 10, SECOND / 5) >= 0);
     for (unsigned more = 1; more <= 2; more++)

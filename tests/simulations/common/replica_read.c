@@ -64,7 +64,7 @@ long replica_read(struct sim_disk *d, struct sched *s, const char *stream, struc
                                          .now = SIM_EPOCH_NS + sched_now(s)};
     if (file_store_open(&f, &store) == STORE_OK) {
         count = read_all(store, out, max, first, last);
-        store_close(store, SIM_EPOCH_NS + sched_now(s));
+        (void)store_close(store, SIM_EPOCH_NS + sched_now(s));
     }
     storage_port_free(host.port);
     store_cache_free(host.cache);

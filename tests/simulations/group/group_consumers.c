@@ -96,7 +96,8 @@ static enum raft_rc snapshot(void *ctx, slice state, bool force)
 static void step_down(void *ctx)
 {
     struct group_consumer *c = ctx;
-    raft_node_event(c->node, &(struct raft_event){RAFT_EV_STEP_DOWN, .now = group_clock(c->server)}, NULL);
+    (void)raft_node_event(c->node, &(struct raft_event){RAFT_EV_STEP_DOWN, .now = group_clock(c->server)},
+                          NULL);
 }
 
 static void trouble(void *ctx, const char *why)
@@ -250,7 +251,8 @@ static void open_node(struct group_consumer *c)
     if (raft_node_open(&config, group_clock(s), group_now(s->w), &c->node) != 0)
         abort();
     raft_node_start(c->node, group_clock(s));
-    raft_node_event(c->node, &(struct raft_event){RAFT_EV_NETWORK, .now = group_clock(s), .on = true}, NULL);
+    (void)raft_node_event(c->node, &(struct raft_event){RAFT_EV_NETWORK, .now = group_clock(s), .on = true},
+                          NULL);
 }
 
 static void open_consumer(struct group_server *s, unsigned number)
@@ -302,7 +304,7 @@ void group_consumers_end(struct group_server *s, bool rest)
             consumer_group_save_at_shutdown(c->group, now_of(c));
         stream_consumer_leave(s->stream, c->member, false);
         consumer_group_free(c->group);
-        consumer_store_close(c->state, now_of(c));
+        (void)consumer_store_close(c->state, now_of(c));
         raft_node_close(c->node);
         c->ear.hears = 0;
     }

@@ -349,8 +349,8 @@ static void fault(void *ctx)
     case 5: {
         struct group_server *s = leader(g);
         if (s->up)
-            raft_node_event(s->node, &(struct raft_event){RAFT_EV_STEP_DOWN, .now = sched_now(chance(g))},
-                            NULL);
+            (void)raft_node_event(s->node,
+                                  &(struct raft_event){RAFT_EV_STEP_DOWN, .now = sched_now(chance(g))}, NULL);
         break;
     }
     default:

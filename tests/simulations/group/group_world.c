@@ -284,7 +284,7 @@ static void step_down(void *ctx)
 {
     struct group_server *s = ctx;
     const struct raft_event e = {.type = RAFT_EV_STEP_DOWN, .now = group_clock(s)};
-    raft_node_event(s->node, &e, NULL);
+    (void)raft_node_event(s->node, &e, NULL);
 }
 
 static void pause_it(void *ctx, bool on)
@@ -293,7 +293,7 @@ static void pause_it(void *ctx, bool on)
     if (on)
         step_down(ctx);
     const struct raft_event e = {.type = on ? RAFT_EV_PAUSE : RAFT_EV_RESUME, .now = group_clock(s)};
-    raft_node_event(s->node, &e, NULL);
+    (void)raft_node_event(s->node, &e, NULL);
     s->w->result->fetched += on;
 }
 
@@ -454,7 +454,8 @@ static void open_node(struct group_server *s)
     if (raft_node_open(&c, group_clock(s), group_now(s->w), &s->node) != 0)
         abort();
     raft_node_start(s->node, group_clock(s));
-    raft_node_event(s->node, &(struct raft_event){RAFT_EV_NETWORK, .now = group_clock(s), .on = true}, NULL);
+    (void)raft_node_event(s->node, &(struct raft_event){RAFT_EV_NETWORK, .now = group_clock(s), .on = true},
+                          NULL);
 }
 
 void group_server_start(struct group_server *s)
@@ -516,7 +517,7 @@ void group_server_end(struct group_server *s, enum group_end how)
     group_consumers_end(s, how == GROUP_STOP);
     stream_group_free(s->group);
     raft_node_close(s->node); /* Closing the store polls the port, which would complete the node's jobs. */
-    store_close(stream_end(s->stream), group_now(s->w));
+    (void)store_close(stream_end(s->stream), group_now(s->w));
     stream_free(s->stream);
     storage_port_free(s->host.port);
     storage_close(s->storage);

@@ -173,7 +173,7 @@ static void apply_again(void *ctx)
     if (n->life != NODE_UP)
         return;
     TRACE(n->w, n, "upper layer goes on");
-    raft_node_event(n->node, &(struct raft_event){.type = RAFT_EV_RESUME, .now = node_clock(n)}, NULL);
+    (void)raft_node_event(n->node, &(struct raft_event){.type = RAFT_EV_RESUME, .now = node_clock(n)}, NULL);
     node_stepped(n);
 }
 
@@ -392,7 +392,7 @@ static void expect(struct world *w, struct sim_node *newcomer)
             continue;
         struct raft_event e = {
             .type = RAFT_EV_BOOT_SIZE, .now = node_clock(n), .index = node_servers(newcomer)};
-        raft_node_event(n->node, &e, NULL);
+        (void)raft_node_event(n->node, &e, NULL);
         node_stepped(n);
     }
 }
@@ -433,7 +433,7 @@ static bool remove_one(struct world *w, struct sim_node *n)
         return false;
     TRACE(w, n, "is to be removed");
     struct raft_event e = {.type = RAFT_EV_REMOVE_PEER, .now = node_clock(leader), .peer = n->id};
-    raft_node_event(leader->node, &e, NULL);
+    (void)raft_node_event(leader->node, &e, NULL);
     node_stepped(leader);
     return true;
 }
@@ -461,7 +461,7 @@ static void step_down(struct world *w, const struct raft_action *a)
     TRACE(w, leader, "is asked to step down");
     struct raft_event e = {
         .type = RAFT_EV_STEP_DOWN, .now = node_clock(leader), .peer = w->nodes[a->node % w->plan->nodes].id};
-    raft_node_event(leader->node, &e, NULL);
+    (void)raft_node_event(leader->node, &e, NULL);
     node_stepped(leader);
 }
 
@@ -480,8 +480,10 @@ static void whim_ends(void *ctx)
     struct sim_node *n = ctx;
     if (n->life != NODE_UP)
         return;
-    raft_node_event(n->node, &(struct raft_event){.type = RAFT_EV_OBSERVER, .now = node_clock(n)}, NULL);
-    raft_node_event(n->node, &(struct raft_event){.type = RAFT_EV_RESOURCES, .now = node_clock(n)}, NULL);
+    (void)raft_node_event(n->node, &(struct raft_event){.type = RAFT_EV_OBSERVER, .now = node_clock(n)},
+                          NULL);
+    (void)raft_node_event(n->node, &(struct raft_event){.type = RAFT_EV_RESOURCES, .now = node_clock(n)},
+                          NULL);
     node_stepped(n);
 }
 
@@ -493,7 +495,7 @@ static void whim(struct world *w, const struct raft_action *a, struct sim_node *
         return;
     struct raft_event e = {.type = types[a->arg % 6], .now = node_clock(n), .on = true};
     TRACE(w, n, "its upper layer has whim %u", a->arg % 6);
-    raft_node_event(n->node, &e, NULL);
+    (void)raft_node_event(n->node, &e, NULL);
     node_stepped(n);
     sched_after(w->s, a->lasts, whim_ends, n);
 }
@@ -632,8 +634,8 @@ static void look_at_membership(struct world *w, struct sim_node *leader, struct 
     if (member && n->learner_start && leader->machine.index >= node_status(leader).commit) {
         n->learner_start = false;
         if (n->life == NODE_UP)
-            raft_node_event(n->node, &(struct raft_event){.type = RAFT_EV_LEARNER, .now = node_clock(n)},
-                            NULL);
+            (void)raft_node_event(n->node,
+                                  &(struct raft_event){.type = RAFT_EV_LEARNER, .now = node_clock(n)}, NULL);
     }
     if (n->life == NODE_UP && !member && (n->removed || (!n->learner_start && w->plan->managed))) {
         struct raft_status s = node_status(leader);

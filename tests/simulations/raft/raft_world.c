@@ -326,7 +326,7 @@ static void network_up(void *ctx)
     if (n->life != NODE_UP)
         return;
     struct raft_event e = {.type = RAFT_EV_NETWORK, .now = node_clock(n), .on = true};
-    raft_node_event(n->node, &e, NULL);
+    (void)raft_node_event(n->node, &e, NULL);
     node_stepped(n);
 }
 

@@ -366,7 +366,7 @@ static void do_destroy(struct crash_stream *t)
     if (m->faulty || !crash_consumer_tries(t))
         return;
     t->destroying = true;
-    consumer_store_close(t->c, m->now);
+    (void)consumer_store_close(t->c, m->now);
     t->c = NULL;
     enum store_rc rc = is_served(t) ? store_destroy_later(t->s) : store_destroy(t->s);
     storage_await_edits(m->storage, t->o.dir);

@@ -206,9 +206,9 @@ void crash_down(struct crash_world *m)
     for (size_t i = 0; i < m->streams; i++) {
         struct crash_stream *t = &m->stream[i];
         if (t->c != NULL)
-            consumer_store_close(t->c, m->now);
+            (void)consumer_store_close(t->c, m->now);
         if (t->s != NULL)
-            store_close(t->s, m->now);
+            (void)store_close(t->s, m->now);
         t->c = NULL;
         t->s = NULL;
     }
@@ -425,7 +425,7 @@ void crash_after_failure(struct crash_stream *t)
     m->counts->failures++;
     t->book.frozen = true;
     for (uint64_t n = crash_below(m, 4); m->faulty && n > 0; n--)
-        store_maintain(t->s, m->now);
+        (void)store_maintain(t->s, m->now);
     if (sim_disk_is_off(m->disk))
         return;
     crash_heal(m);

@@ -31,7 +31,7 @@ static void do_append(struct rot_stream *t)
                              .hdr = slice_str(n.hdr),
                              .data = slice_make(data, n.data_len)};
     uint64_t got = 0;
-    naive_append(&t->n, &n, false, false, &n.seq);
+    (void)naive_append(&t->n, &n, false, false, &n.seq);
     rot_want_ok(t, "append", store_append(t->s, &a, m->now, &got));
     if (got != n.seq)
         rot_fail(t, "append got %llu, should be %llu", (unsigned long long)got, (unsigned long long)n.seq);
@@ -55,7 +55,7 @@ static void do_remove(struct rot_stream *t)
     bool removed, want, erase = rot_one_in(t->m, 3);
     if (naive_find(&t->n, seq) == NULL)
         return;
-    naive_remove(&t->n, seq, &want);
+    (void)naive_remove(&t->n, seq, &want);
     TRACE(t->m, "  %s: %llu\n", t->name, (unsigned long long)seq);
     rot_want_ok(t, erase ? "erase" : "remove",
                 store_remove(t->s, seq, erase ? STORE_REMOVE_ERASE : STORE_REMOVE, &removed));
@@ -65,7 +65,7 @@ static void do_remove(struct rot_stream *t)
 static void do_skip(struct rot_stream *t)
 {
     uint64_t count = 1 + rot_below(t->m, 4);
-    naive_skip(&t->n, 0, count, t->m->now);
+    (void)naive_skip(&t->n, 0, count, t->m->now);
     rot_want_ok(t, "skip", store_skip(t->s, 0, count, t->m->now));
 }
 

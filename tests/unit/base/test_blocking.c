@@ -48,7 +48,7 @@ static void use_disk(struct net_task *task, struct net_loop *l)
 {
     struct disk_stat st;
     (void)task;
-    disk_stat(l->env->disk, "/", &st);
+    (void)disk_stat(l->env->disk, "/", &st);
 }
 
 static void use_name_server(struct net_task *task, struct net_loop *l)

@@ -74,7 +74,7 @@ static void test_lock(void)
     disk_close(a);
     CU_ASSERT_EQUAL(disk_lock(b), 0);
     disk_close(b);
-    disk_unlink(d, path);
+    (void)disk_unlink(d, path);
     CU_ASSERT_EQUAL(rmdir(dir), 0);
 }
 

@@ -77,7 +77,7 @@ enum raft_rc probe_step(struct probe *p, struct raft_event e)
     p->rc = step(p, &e);
     while (!p->hold_disk && p->op > before) {
         before = p->op;
-        step(p, &(struct raft_event){.type = RAFT_EV_DURABLE, .now = p->now, .op = p->op});
+        (void)step(p, &(struct raft_event){.type = RAFT_EV_DURABLE, .now = p->now, .op = p->op});
     }
     return p->rc;
 }
@@ -123,9 +123,9 @@ struct probe *probe_new(const struct probe_setup *s)
         pterm = *t;
         pindex++;
     }
-    probe_step(p, (struct raft_event){.type = RAFT_EV_START});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_START});
     if (!s->offline)
-        probe_step(p, (struct raft_event){.type = RAFT_EV_NETWORK, .on = true});
+        (void)probe_step(p, (struct raft_event){.type = RAFT_EV_NETWORK, .on = true});
     return p;
 }
 
@@ -144,7 +144,7 @@ void probe_free(struct probe *p)
 void probe_tick_at(struct probe *p, int64_t at)
 {
     p->now = at;
-    probe_step(p, (struct raft_event){.type = RAFT_EV_TICK});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_TICK});
 }
 
 void probe_fire(struct probe *p)
@@ -154,12 +154,12 @@ void probe_fire(struct probe *p)
 
 void probe_durable(struct probe *p)
 {
-    probe_step(p, (struct raft_event){.type = RAFT_EV_DURABLE, .op = p->op});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_DURABLE, .op = p->op});
 }
 
 static void message(struct probe *p, struct raft_addr to, struct raft_addr reply, const struct raft_msg *m)
 {
-    probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE, .to = to, .reply = reply, .msg = m});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE, .to = to, .reply = reply, .msg = m});
 }
 
 static const struct raft_addr peer_inbox = {RAFT_TO_REPLY, "peerpeer"};
@@ -220,7 +220,7 @@ enum raft_rc probe_propose(struct probe *p, size_t bytes)
     if (data == NULL)
         abort();
     struct raft_entry e = {RAFT_NORMAL, slice_make(data, bytes)};
-    probe_step(p, (struct raft_event){.type = RAFT_EV_PROPOSE, .entries = &e, .count = 1});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_PROPOSE, .entries = &e, .count = 1});
     free(data);
     return p->rc;
 }
@@ -256,7 +256,7 @@ void probe_commit_all(struct probe *p)
                            (struct raft_addr){.place = RAFT_TO_NOBODY});
     }
     s = probe_status(p);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = s.commit, .applied = s.commit});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = s.commit, .applied = s.commit});
 }
 
 void probe_elect(struct probe *p)

@@ -215,7 +215,7 @@ static void a_log_has_no_holes(void)
     probe_append(p, 'B', 2, 1, 4, 5, 1); /* before our snapshot */
     CU_ASSERT(probe_find(p, RAFT_DO_TRUNCATE) == NULL && probe_find(p, RAFT_DO_SEND) == NULL);
     CU_ASSERT(probe_status(p).pindex == 8);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_DAMAGED, .index = 7});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_DAMAGED, .index = 7});
     CU_ASSERT(probe_find(p, RAFT_DO_TRUNCATE) != NULL && probe_find(p, RAFT_DO_TRUNCATE)->index == 6);
     probe_append(p, 'B', 2, 2, 8, 5, 1);
     CU_ASSERT(!probe_answer(p)->success && probe_answer(p)->index == 6 && probe_answer(p)->term == 1);
@@ -434,16 +434,16 @@ static void a_transfer_to_us_makes_us_campaign_at_once(void)
     probe_free(p);
 
     p = probe_follower(log_112, 2);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = true});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = true});
     probe_append_one(p, 'B', 2, 2, 3, e);
     CU_ASSERT(p->deadline >= p->now + 4 * RAFT_S);
     probe_free(p);
 
     p = probe_follower(log_112, 2);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_PAUSE});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_PAUSE});
     probe_append_one(p, 'B', 2, 2, 3, e);
     CU_ASSERT(p->deadline >= p->now + 4 * RAFT_S);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_RESUME});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_RESUME});
     CU_ASSERT(p->deadline == p->now + 10 * RAFT_MS);
     probe_free(p);
 
@@ -461,7 +461,7 @@ static void a_transfer_survives_the_leader_and_ends_with_its_term(void)
     struct probe *p = probe_follower(log_112, 2);
     raft_id us = p->self;
     probe_append_one(p, 'B', 2, 2, 3, (struct raft_entry){RAFT_LEADER_TRANSFER, slice_make(&us, sizeof us)});
-    probe_step(p, (struct raft_event){.type = RAFT_EV_PEER_GONE, .peer = probe_id('B')});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_PEER_GONE, .peer = probe_id('B')});
     CU_ASSERT(p->deadline == p->now + 10 * RAFT_MS);
     probe_vote_request(p, 3, 2, 4, 'C');
     probe_durable(p);
@@ -492,8 +492,8 @@ static void an_old_transfer_means_nothing(void)
     struct raft_append ae = {.leader = ids[1], .term = 2, .entries = &e, .count = 1};
     CU_ASSERT(raft_load(r, &ae) == RAFT_OK);
     struct raft_update u;
-    raft_step(r, &(struct raft_event){.type = RAFT_EV_START, .now = 1}, &u);
-    raft_step(r, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = 1, .on = true}, &u);
+    (void)raft_step(r, &(struct raft_event){.type = RAFT_EV_START, .now = 1}, &u);
+    (void)raft_step(r, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = 1, .on = true}, &u);
     CU_ASSERT(u.deadline >= 4 * RAFT_S);
     raft_free(r);
 }
@@ -508,7 +508,7 @@ static void inboxes_are_made_anew_when_the_traffic_moves(void)
                   NULL);
     }
     CU_ASSERT(memcmp(votes.inbox, appends.inbox, RAFT_INBOX_LEN) != 0);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_RESUBSCRIBE});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_RESUBSCRIBE});
     CU_ASSERT(probe_count(p, RAFT_DO_SUBSCRIBE) ==
               4); /* two inboxes, the votes and the entries of the group */
     CU_ASSERT(probe_count(p, RAFT_DO_UNSUBSCRIBE) == 5); /* ... and the catch up's */
@@ -532,7 +532,7 @@ static void committed_entries_are_handed_up_in_windows(void)
         const struct raft_effect *f = probe_find(p, RAFT_DO_APPLY);
         CU_ASSERT_FATAL(f != NULL && f->index == done + 1 && f->upto <= done + 14);
         done = f->upto;
-        probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = done, .applied = done});
+        (void)probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = done, .applied = done});
     }
     probe_free(p);
 }

@@ -84,7 +84,7 @@ static void a_leader_tells_the_expected_size_through_the_log(void)
     CU_ASSERT_FATAL(f != NULL && f->msg.append.count == 1);
     CU_ASSERT(f->msg.append.entries[0].type == RAFT_PEER_STATE);
     CU_ASSERT(f->msg.append.entries[0].data.ptr[0] == 5 && probe_status(p).size == 5);
-    step(p, (struct raft_event){.type = RAFT_EV_ADD_PEER, .peer = probe_id('D')});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_ADD_PEER, .peer = probe_id('D')});
     CU_ASSERT(p->rc == RAFT_OK && boot_size(p, 6) == RAFT_CHANGE_IN_PROGRESS);
     probe_free(p);
 }
@@ -101,7 +101,7 @@ static void what_a_leader_refuses(void)
     CU_ASSERT(step(p, (struct raft_event){.type = RAFT_EV_PROPOSE, .entries = &huge, .count = 1}) ==
               RAFT_TOO_LARGE);
     CU_ASSERT(p->count == 0 && probe_status(p).pindex == 4);
-    step(p, (struct raft_event){.type = RAFT_EV_DRAIN_REPLAY});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_DRAIN_REPLAY});
     CU_ASSERT(p->count == 0 && probe_status(p).leading);
     probe_free(p);
 }
@@ -139,7 +139,7 @@ static void a_rescue_to_the_natural_quorum_ends_one(void)
     CU_ASSERT(!probe_status(p).rescued && probe_status(p).quorum == 2 &&
               probe_note(p, RAFT_NOTE_RESCUE) != NULL);
     CU_ASSERT(step(p, (struct raft_event){.type = RAFT_EV_RESCUE, .index = 2}) == RAFT_OK && p->count == 0);
-    step(p, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = true});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = true});
     CU_ASSERT(step(p, (struct raft_event){.type = RAFT_EV_RESCUE, .index = 1}) == RAFT_NOT_VOTING);
     probe_free(p);
 }
@@ -150,7 +150,7 @@ static void a_lasting_rescue_outlives_members_that_join(void)
     CU_ASSERT(step(p, (struct raft_event){.type = RAFT_EV_RESCUE, .index = 1}) == RAFT_OK);
     probe_elect(p);
     CU_ASSERT(probe_status(p).leading);
-    step(p, (struct raft_event){.type = RAFT_EV_ADD_PEER, .peer = probe_id('D')});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_ADD_PEER, .peer = probe_id('D')});
     CU_ASSERT(p->rc == RAFT_OK && probe_status(p).rescued && probe_status(p).quorum == 1);
     probe_free(p);
 }
@@ -173,12 +173,12 @@ static void reports_of_what_is_not_there_are_ignored(void)
 {
     struct probe *p = leader();
     struct raft_status before = probe_status(p);
-    step(p, (struct raft_event){.type = RAFT_EV_DAMAGED, .index = before.pindex + 1});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_DAMAGED, .index = before.pindex + 1});
     CU_ASSERT(p->count == 0);
     CU_ASSERT(step(p, (struct raft_event){.type = RAFT_EV_SNAPSHOT_SAVED, .index = before.applied + 1}) ==
               RAFT_NO_SNAPSHOT);
-    step(p, (struct raft_event){.type = RAFT_EV_DURABLE, .op = p->op + 100});
-    step(p, (struct raft_event){.type = RAFT_EV_NETWORK, .on = true});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_DURABLE, .op = p->op + 100});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_NETWORK, .on = true});
     CU_ASSERT(p->count == 0);
     CU_ASSERT(step(p, (struct raft_event){.type = RAFT_EV_SNAPSHOT_SAVED, .index = before.applied}) ==
               RAFT_OK);
@@ -186,7 +186,7 @@ static void reports_of_what_is_not_there_are_ignored(void)
     CU_ASSERT(step(p, (struct raft_event){.type = RAFT_EV_SNAPSHOT_SAVED, .index = before.applied}) ==
               RAFT_OK);
     CU_ASSERT(probe_find(p, RAFT_DO_COMPACT) == NULL); /* once is enough */
-    step(p, (struct raft_event){.type = RAFT_EV_DAMAGED, .index = before.applied});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_DAMAGED, .index = before.applied});
     CU_ASSERT(p->count == 0);
     CU_ASSERT(step(p, (struct raft_event){.type = RAFT_EV_SNAPSHOT_SAVED, .index = before.applied - 1}) ==
               RAFT_NO_SNAPSHOT);
@@ -198,11 +198,12 @@ static void what_is_stored_is_processed(void)
 {
     struct probe *p = probe_follower(log_112, 2);
     probe_append(p, 'B', 2, 2, 3, 3, 0);
-    step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 1, .applied = 3});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 1, .applied = 3});
     CU_ASSERT(probe_status(p).processed == 3 && probe_status(p).applied == 3);
-    step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 2, .applied = 1});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 2, .applied = 1});
     CU_ASSERT(probe_status(p).processed == 3 && probe_status(p).applied == 3);
-    step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 3, .applied = 4}); /* beyond the commit */
+    (void)step(
+        p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 3, .applied = 4}); /* beyond the commit */
     CU_ASSERT(probe_status(p).applied == 3);
     probe_free(p);
 }
@@ -215,12 +216,12 @@ static void drain_and_replay_goes_back(void)
                               .config = {.managed = true},
                               .stored = {.term = 2, .snapshot_term = 1, .snapshot_index = 5, .commit = 8},
                               .terms = log_112});
-    step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 8, .applied = 8});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 8, .applied = 8});
     CU_ASSERT(probe_status(p).commit == 8 && probe_status(p).applied == 8);
-    step(p, (struct raft_event){.type = RAFT_EV_DRAIN_REPLAY});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_DRAIN_REPLAY});
     CU_ASSERT(probe_status(p).commit == 5 && probe_status(p).processed == 5 && probe_status(p).applied == 5);
     CU_ASSERT(probe_find(p, RAFT_DO_APPLY_SNAPSHOT) != NULL && probe_find(p, RAFT_DO_APPLY) == NULL);
-    step(p, (struct raft_event){.type = RAFT_EV_RESUME});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_RESUME});
     const struct raft_effect *f = probe_find(p, RAFT_DO_APPLY);
     CU_ASSERT(f != NULL && f->index == 6 && f->upto == 8);
     probe_free(p);
@@ -260,11 +261,11 @@ static void a_learner_that_is_added_in_a_catch_up_ends_with_it(void)
     probe_free(p);
 
     p = probe_follower(log_112, 2);
-    step(p, (struct raft_event){.type = RAFT_EV_LEARNER, .on = true});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_LEARNER, .on = true});
     CU_ASSERT(probe_status(p).learner);
     probe_append(p, 'B', 2, 2, 3, 3, 0);
     CU_ASSERT(probe_status(p).commit == 0);
-    step(p, (struct raft_event){.type = RAFT_EV_LEARNER});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_LEARNER});
     CU_ASSERT(!probe_status(p).learner && probe_status(p).commit == 3);
     probe_free(p);
 }
@@ -278,7 +279,7 @@ static void a_learner_with_its_uncommitted_removal_may_campaign(void)
         .leader = probe_id('B'), .term = 2, .commit = 3, .pterm = 2, .pindex = 3, .entries = &e, .count = 1};
     probe_append_entry(p, (struct raft_addr){.place = RAFT_TO_APPEND},
                        (struct raft_addr){RAFT_TO_REPLY, "replyBBB"}, &ae);
-    step(p, (struct raft_event){.type = RAFT_EV_LEARNER, .on = true});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_LEARNER, .on = true});
     CU_ASSERT_FATAL(probe_status(p).pindex == 4 && probe_status(p).learner);
     probe_vote_request(p, 3, 2, 3, 'B');
     CU_ASSERT(!probe_status(p).learner);
@@ -336,13 +337,13 @@ static void a_leader_waits_for_the_members_that_join(void)
 static void who_is_cut_off_waits(void)
 {
     struct probe *p = probe_follower(log_112, 2);
-    step(p, (struct raft_event){.type = RAFT_EV_NETWORK});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_NETWORK});
     CU_ASSERT(p->deadline == INT64_MAX);
     probe_tick_at(p, p->now + 100 * RAFT_S);
     CU_ASSERT(p->count == 0 && probe_status(p).role == RAFT_FOLLOWER);
     probe_append(p, 'B', 2, 2, 3, 3, 1);
     CU_ASSERT(p->count == 0 && probe_status(p).pindex == 3);
-    step(p, (struct raft_event){.type = RAFT_EV_NETWORK, .on = true});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_NETWORK, .on = true});
     CU_ASSERT(p->deadline >= p->now + RAFT_ELECTION_MIN);
     probe_append(p, 'B', 2, 2, 3, 3, 1);
     CU_ASSERT(probe_answer(p)->success);
@@ -404,9 +405,9 @@ static void a_leader_is_told_so_when_its_first_entry_is_processed(void)
     struct probe *p = probe_follower(log_112, 2);
     campaign_with(p, "B");
     probe_response(p, 'B', probe_status(p).term, 4, true, PROBE_NOBODY);
-    step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 3, .applied = 3});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 3, .applied = 3});
     CU_ASSERT(!probe_status(p).leading && probe_note(p, RAFT_NOTE_LEADER) == NULL);
-    step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 4, .applied = 4});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 4, .applied = 4});
     CU_ASSERT(probe_status(p).leading && probe_note(p, RAFT_NOTE_LEADER) != NULL);
     probe_free(p);
 }
@@ -462,10 +463,10 @@ static void a_leader_clears_a_lost_vote_after_a_commit_without_it(void)
 
     const struct raft_msg query = {.type = RAFT_MSG_VOTE_REQUEST,
                                    .vote_request = {.last_term = 1, .candidate = probe_id('E')}};
-    probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE,
-                                      .to = {.place = RAFT_TO_VOTE},
-                                      .reply = {RAFT_TO_REPLY, "restarts"},
-                                      .msg = &query});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE,
+                                            .to = {.place = RAFT_TO_VOTE},
+                                            .reply = {RAFT_TO_REPLY, "restarts"},
+                                            .msg = &query});
     CU_ASSERT_EQUAL(probe_count(p, RAFT_DO_SEND), 0);
     probe_free(p);
 }
@@ -479,7 +480,7 @@ static void a_member_counts_after_the_leader_of_its_term_has_cleared_its_vote(vo
         const struct raft_msg m = {.type = RAFT_MSG_VOTE_RESPONSE,
                                    .vote_response = {.term = term, .peer = probe_id('B'), .cleared = true}};
         CU_ASSERT(probe_status(p).forgot);
-        probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE, .to = p->votes, .msg = &m});
+        (void)probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE, .to = p->votes, .msg = &m});
     }
     CU_ASSERT_FALSE(probe_status(p).forgot);
     probe_append(p, 'B', 4, 4, 1, 0, 1);
@@ -504,7 +505,7 @@ static void a_snapshot_gets_more_time_with_each_attempt(void)
     CU_ASSERT(wait_for_a_snapshot(p) <= RAFT_ELECTION_MAX);
     CU_ASSERT(wait_for_a_snapshot(p) > 8 * RAFT_S);
     CU_ASSERT(wait_for_a_snapshot(p) > 32 * RAFT_S);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_PEER_GONE, .peer = probe_id('B')});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_PEER_GONE, .peer = probe_id('B')});
     CU_ASSERT(wait_for_a_snapshot(p) <= RAFT_ELECTION_MAX);
     probe_free(p);
 }
@@ -550,7 +551,7 @@ static void what_was_damaged_meanwhile_is_not_acknowledged(void)
     struct probe *p = probe_follower(log_112, 2);
     p->hold_disk = true;
     probe_append(p, 'B', 2, 2, 3, 0, 1);
-    step(p, (struct raft_event){.type = RAFT_EV_DAMAGED, .index = 4});
+    (void)step(p, (struct raft_event){.type = RAFT_EV_DAMAGED, .index = 4});
     CU_ASSERT(probe_status(p).pindex == 3);
     probe_durable(p);
     CU_ASSERT(probe_sent(p, RAFT_MSG_APPEND_RESPONSE) == NULL);
@@ -571,7 +572,7 @@ static void what_waits_for_the_disk_is_bounded(void)
     CU_ASSERT(probe_status(p).pindex == 3 + n && probe_status(p).durable_index < 3 + n);
     size_t answers = 0;
     struct raft_update u;
-    raft_step(p->r, &(struct raft_event){.type = RAFT_EV_DURABLE, .now = p->now, .op = p->op}, &u);
+    (void)raft_step(p->r, &(struct raft_event){.type = RAFT_EV_DURABLE, .now = p->now, .op = p->op}, &u);
     for (size_t i = 0; i < u.count; i++)
         answers += u.effects[i].type == RAFT_DO_SEND;
     CU_ASSERT(answers > 1000 && answers <= RAFT_HELD_MAX);

@@ -71,7 +71,7 @@ static void a_candidate_saves_its_vote_before_it_asks(void)
     p = probe_follower(log_112, 2);
     p->hold_disk = true;
     probe_fire(p);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_DISK_FAILED});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_DISK_FAILED});
     CU_ASSERT(probe_sent(p, RAFT_MSG_VOTE_REQUEST) == NULL && probe_note(p, RAFT_NOTE_CLOSED) != NULL);
     probe_durable(p);
     CU_ASSERT(probe_sent(p, RAFT_MSG_VOTE_REQUEST) == NULL);
@@ -122,7 +122,7 @@ static void a_failed_write_of_the_vote_closes_the_member(void)
     struct probe *p = probe_follower(log_112, 5);
     p->hold_disk = true;
     probe_vote_request(p, 6, 2, 3, 'C');
-    probe_step(p, (struct raft_event){.type = RAFT_EV_DISK_FAILED});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_DISK_FAILED});
     CU_ASSERT(probe_sent(p, RAFT_MSG_VOTE_RESPONSE) == NULL);
     CU_ASSERT(probe_status(p).role == RAFT_CLOSED);
     probe_vote_request(p, 7, 9, 9, 'C');
@@ -221,7 +221,7 @@ static void a_vote_is_not_repeated_for_another_life_of_the_candidate(void)
                            .msg = &ask};
     for (int asked = 0; asked < 3; asked++) {
         memset(e.reply.inbox, asked < 2 ? 'a' : 'b', sizeof e.reply.inbox);
-        probe_step(p, e);
+        (void)probe_step(p, e);
         CU_ASSERT_EQUAL(vote_answer(p)->granted, asked < 2);
     }
     probe_free(p);
@@ -371,7 +371,7 @@ static void never_asks(struct probe *p)
 static void who_must_not_campaign(void)
 {
     struct probe *p = probe_follower(log_112, 2);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = true});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = true});
     never_asks(p);
     raft_id self = p->self;
     struct raft_entry chosen = {RAFT_LEADER_TRANSFER, slice_make(&self, 8)};
@@ -379,14 +379,14 @@ static void who_must_not_campaign(void)
         .leader = probe_id('B'), .term = 2, .pterm = 2, .pindex = 3, .entries = &chosen, .count = 1};
     probe_append_entry(p, (struct raft_addr){.place = RAFT_TO_APPEND}, p->votes, &ae);
     never_asks(p);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = false});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = false});
     CU_ASSERT(p->deadline >= p->now + 4 * RAFT_S && p->deadline < p->now + 9 * RAFT_S);
     probe_fire(p);
     CU_ASSERT(probe_status(p).role == RAFT_CANDIDATE);
     probe_free(p);
 
     p = probe_follower(log_112, 2);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_PAUSE});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_PAUSE});
     never_asks(p);
     probe_free(p);
 
@@ -398,7 +398,7 @@ static void who_must_not_campaign(void)
     p = probe_follower(log_112, 2);
     probe_append(p, 'B', 2, 2, 3, 3, 0); /* commit 3, nothing processed */
     never_asks(p);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 3});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 3});
     probe_fire(p);
     CU_ASSERT(probe_status(p).role == RAFT_CANDIDATE);
     probe_free(p);
@@ -551,7 +551,7 @@ static void a_leader_of_a_group_that_boots_makes_itself_a_member(void)
 static void out_of_resources_it_does_nothing(void)
 {
     struct probe *p = probe_follower(log_112, 2);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_RESOURCES, .on = true});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_RESOURCES, .on = true});
     never_asks(p);
     probe_append(p, 'B', 2, 2, 3, 0, 1);
     CU_ASSERT(probe_find(p, RAFT_DO_APPEND) == NULL && probe_find(p, RAFT_DO_SEND) == NULL);
@@ -573,7 +573,7 @@ static void a_leader_leads_when_its_first_entry_is_processed(void)
     CU_ASSERT(probe_step(p, forwarded) == RAFT_NOT_LEADER);
     probe_response(p, 'B', 3, 4, true, (struct raft_addr){.place = RAFT_TO_NOBODY});
     CU_ASSERT(probe_status(p).commit == 4 && !probe_status(p).leading);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 4, .applied = 4});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 4, .applied = 4});
     CU_ASSERT(probe_note(p, RAFT_NOTE_LEADER) != NULL && probe_status(p).leading);
     CU_ASSERT(probe_step(p, forwarded) == RAFT_OK);
     propose.term = 2;
@@ -678,9 +678,9 @@ static void who_follows_a_peer_that_is_gone_runs_soon(void)
     probe_append(p, 'B', 2, 2, 3, 0, 0);
     CU_ASSERT_EQUAL(probe_status(p).leader, probe_id('B'));
     int64_t patient = p->deadline;
-    probe_step(p, (struct raft_event){.type = RAFT_EV_PEER_GONE, .now = p->now, .peer = probe_id('C')});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_PEER_GONE, .now = p->now, .peer = probe_id('C')});
     CU_ASSERT_EQUAL(p->deadline, patient);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_PEER_GONE, .now = p->now, .peer = probe_id('B')});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_PEER_GONE, .now = p->now, .peer = probe_id('B')});
     CU_ASSERT(p->deadline < p->now + 800 * RAFT_MS);
     probe_append(p, 'B', 2, 2, 3, 0, 0); /* it is there again */
     CU_ASSERT(p->deadline >= p->now + 4 * RAFT_S);
@@ -724,8 +724,8 @@ static void a_leader_whose_peers_are_gone_gives_them_two_seconds(void)
         int64_t gone = p->now;
         for (char peer = 'B'; peer <= 'C'; peer++, gone += 5 * RAFT_MS) {
             probe_response(p, peer, 3, 4, true, PROBE_NOBODY);
-            probe_step(p,
-                       (struct raft_event){.type = RAFT_EV_PEER_GONE, .now = gone, .peer = probe_id(peer)});
+            (void)probe_step(
+                p, (struct raft_event){.type = RAFT_EV_PEER_GONE, .now = gone, .peer = probe_id(peer)});
         }
         if (back)
             probe_response(p, 'C', 3, 4, true, PROBE_NOBODY);
@@ -752,7 +752,7 @@ static void without_a_network_it_is_silent(void)
     CU_ASSERT(p->deadline == INT64_MAX);
     probe_vote_request(p, 9, 9, 9, 'B');
     CU_ASSERT(p->count == 0 && probe_status(p).term == 2);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_NETWORK, .on = true});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_NETWORK, .on = true});
     CU_ASSERT(p->deadline < INT64_MAX);
     probe_free(p);
 }

@@ -134,8 +134,8 @@ static void world_open(struct world *w, const struct cluster_case *c, const char
             .ctx = m};
         CU_ASSERT_EQUAL_FATAL(raft_node_open(&nc, w->now, FIXTURE_NOW, &m->node), 0);
         raft_node_start(m->node, w->now);
-        raft_node_event(m->node, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = w->now, .on = true},
-                        NULL);
+        (void)raft_node_event(m->node,
+                              &(struct raft_event){.type = RAFT_EV_NETWORK, .now = w->now, .on = true}, NULL);
     }
 }
 

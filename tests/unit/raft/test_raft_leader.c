@@ -32,12 +32,12 @@ static void proposals_are_gathered_in_batches(void)
     struct probe *p = leader();
     for (size_t i = 0; i < 5000; i++)
         many[i] = (struct raft_entry){RAFT_NORMAL, SLICE_LIT("x")};
-    probe_step(p, (struct raft_event){.type = RAFT_EV_PROPOSE, .entries = many, .count = 5000});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_PROPOSE, .entries = many, .count = 5000});
     CU_ASSERT(p->rc == RAFT_OK && p->index == 6);
     CU_ASSERT(probe_count(p, RAFT_DO_APPEND) == 2 && entries_in(p, 0) == 4096 && entries_in(p, 1) == 904);
     for (size_t i = 0; i < 4; i++)
         many[i].data = slice_make(big, sizeof big);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_PROPOSE, .entries = many, .count = 4});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_PROPOSE, .entries = many, .count = 4});
     CU_ASSERT(probe_count(p, RAFT_DO_APPEND) == 2 && entries_in(p, 0) == 3 && entries_in(p, 1) == 1);
     probe_free(p);
 }
@@ -53,7 +53,7 @@ static void what_is_sent_was_stored_before(void)
     CU_ASSERT(send->to.place == RAFT_TO_APPEND && send->reply.place == RAFT_TO_REPLY);
     CU_ASSERT(send->msg.append.pindex == 4 && send->msg.append.pterm == 3 && send->msg.append.commit == 4);
     CU_ASSERT(send->msg.append.lterm == 0 && send->msg.append.leader == p->self);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_ADD_PEER, .peer = probe_id('D')});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_ADD_PEER, .peer = probe_id('D')});
     CU_ASSERT(entries_in(p, 0) == 1 && probe_count(p, RAFT_DO_APPEND) == 1);
     probe_free(p);
 }
@@ -63,12 +63,12 @@ static void a_commit_needs_a_quorum_of_synced_copies(void)
 {
     struct probe *p = leader();
     p->hold_disk = true;
-    probe_propose(p, 10);
+    (void)probe_propose(p, 10);
     probe_response(p, 'B', 3, 5, true, PROBE_NOBODY);
     CU_ASSERT(probe_status(p).commit == 4); /* our own copy is not on the disk yet */
     probe_durable(p);
     CU_ASSERT(probe_status(p).commit == 5);
-    probe_propose(p, 10);
+    (void)probe_propose(p, 10);
     probe_response(p, 'B', 3, 6, true, PROBE_NOBODY);
     probe_response(p, 'B', 3, 6, true, PROBE_NOBODY);
     CU_ASSERT(probe_status(p).commit == 5);
@@ -98,7 +98,7 @@ static void older_entries_commit_with_one_of_our_own_term(void)
 static void acknowledgements_that_do_not_count(void)
 {
     struct probe *p = leader();
-    probe_propose(p, 10);
+    (void)probe_propose(p, 10);
     probe_response(p, 'X', 3, 5, true, PROBE_NOBODY); /* no member */
     CU_ASSERT(probe_status(p).commit == 4);
     probe_response(p, 'B', 2, 5, true, PROBE_NOBODY); /* not the entry that we have there */
@@ -109,7 +109,8 @@ static void acknowledgements_that_do_not_count(void)
     struct raft_msg m = {.type = RAFT_MSG_APPEND_RESPONSE,
                          .append_response = {.term = 3, .index = 5, .peer = probe_id('B'), .success = true}};
     struct raft_addr to = {RAFT_TO_PROGRESS, "anywhere"};
-    probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE, .to = to, .msg = &m}); /* of a catch up */
+    (void)probe_step(p,
+                     (struct raft_event){.type = RAFT_EV_MESSAGE, .to = to, .msg = &m}); /* of a catch up */
     CU_ASSERT(probe_status(p).commit == 4);
     probe_response(p, 'B', 9, 5, true, PROBE_NOBODY); /* a later term */
     CU_ASSERT(probe_status(p).commit == 4 && probe_status(p).role == RAFT_FOLLOWER);
@@ -134,7 +135,7 @@ static void an_idle_leader_beats_each_second(void)
     CU_ASSERT(beats == 6);        /* the first one comes sooner */
     for (int i = 0; i < 8; i++) { /* a busy one sends none */
         int64_t next = p->now + 500 * RAFT_MS;
-        probe_propose(p, 10);
+        (void)probe_propose(p, 10);
         while (p->deadline < next) {
             probe_fire(p);
             CU_ASSERT(probe_sent(p, RAFT_MSG_APPEND) == NULL);
@@ -148,7 +149,7 @@ static void forward_removal(struct probe *p, char who)
 {
     struct raft_msg m = {.type = RAFT_MSG_REMOVE_PEER, .removed = probe_id(who)};
     struct raft_addr to = {.place = RAFT_TO_REMOVE};
-    probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE, .to = to, .msg = &m});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE, .to = to, .msg = &m});
 }
 
 /* covers: RF-94 */
@@ -174,7 +175,7 @@ static void forwarded_removals_that_are_ignored(void)
 static void a_small_catch_up_is_sent_at_once(void)
 {
     struct probe *p = leader();
-    probe_propose(p, 1000);
+    (void)probe_propose(p, 1000);
     probe_response(p, 'B', 1, 2, false, wants);
     const struct raft_effect *f = probe_find(p, RAFT_DO_SEND_LOG);
     CU_ASSERT_FATAL(f != NULL);
@@ -189,7 +190,7 @@ static struct probe *heavy_leader(void)
 {
     struct probe *p = leader();
     for (int i = 0; i < 10; i++)
-        probe_propose(p, 300 * 1024);
+        (void)probe_propose(p, 300 * 1024);
     probe_commit_all(p);
     CU_ASSERT_FATAL(probe_status(p).pindex == 14);
     return p;
@@ -200,7 +201,7 @@ static void progress(struct probe *p, struct raft_addr to, char from, uint64_t i
     struct raft_msg m = {
         .type = RAFT_MSG_APPEND_RESPONSE,
         .append_response = {.term = 3, .index = index, .peer = probe_id(from), .success = true}};
-    probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE, .to = to, .msg = &m});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE, .to = to, .msg = &m});
 }
 
 /* covers: RF-95 RF-96 RF-98 */
@@ -255,19 +256,19 @@ static void a_large_catch_up_is_sent_by_and_by(void)
 static void who_is_too_far_behind_gets_the_snapshot_first(void)
 {
     struct probe *p = leader();
-    probe_propose(p, 10);
+    (void)probe_propose(p, 10);
     probe_commit_all(p);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_SNAPSHOT_SAVED, .index = 5, .bytes = 10});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_SNAPSHOT_SAVED, .index = 5, .bytes = 10});
     CU_ASSERT(p->rc == RAFT_OK && probe_find(p, RAFT_DO_COMPACT) != NULL);
     CU_ASSERT(probe_status(p).first_index == 6 && probe_status(p).snapshot_index == 5);
-    probe_propose(p, 10);
+    (void)probe_propose(p, 10);
     probe_response(p, 'C', 1, 2, false, wants);
     const struct raft_effect *f = probe_find(p, RAFT_DO_SEND_SNAPSHOT), *g = probe_find(p, RAFT_DO_SEND_LOG);
     CU_ASSERT_FATAL(f != NULL && g != NULL);
     CU_ASSERT(f->msg.append.pindex == 5 && f->msg.append.pterm == 3 && f->msg.append.lterm == 0);
     CU_ASSERT(f->reply.place == RAFT_TO_REPLY && probe_place(p, f) < probe_place(p, g));
     CU_ASSERT(g->index == 6 && g->upto == 6);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_SNAPSHOT_UNREADABLE});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_SNAPSHOT_UNREADABLE});
     CU_ASSERT(probe_status(p).role == RAFT_FOLLOWER && probe_note(p, RAFT_NOTE_WANT_SNAPSHOT) != NULL);
     probe_free(p);
 
@@ -284,17 +285,17 @@ static void request_snapshot(struct probe *p, uint8_t term, uint8_t index)
     struct raft_wire_entries unused = {0};
     struct raft_msg m;
     CU_ASSERT_FATAL(raft_wire_decode(p->appends, slice_make(bytes, sizeof bytes), &unused, &m));
-    probe_step(p,
-               (struct raft_event){
-                   .type = RAFT_EV_MESSAGE, .msg = &m, .to = p->appends, .reply = {.place = RAFT_TO_REPLY}});
+    (void)probe_step(
+        p, (struct raft_event){
+               .type = RAFT_EV_MESSAGE, .msg = &m, .to = p->appends, .reply = {.place = RAFT_TO_REPLY}});
 }
 
 static void a_paused_follower_gets_a_newer_snapshot(void)
 {
     struct probe *p = leader();
-    probe_propose(p, 10);
+    (void)probe_propose(p, 10);
     probe_commit_all(p);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_SNAPSHOT_SAVED, .index = 5, .bytes = 10});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_SNAPSHOT_SAVED, .index = 5, .bytes = 10});
     request_snapshot(p, 3, 4);
     const struct raft_effect *f = probe_find(p, RAFT_DO_SEND_SNAPSHOT);
     CU_ASSERT(f != NULL && f->msg.append.pindex == 5 && probe_find(p, RAFT_DO_SEND_LOG) == NULL);
@@ -309,10 +310,10 @@ static void a_paused_follower_gets_a_newer_snapshot(void)
 static void a_damaged_entry_is_fetched_again(void)
 {
     struct probe *p = leader();
-    probe_propose(p, 10);
+    (void)probe_propose(p, 10);
     probe_response(p, 'B', 3, 5, true, PROBE_NOBODY);
     CU_ASSERT_FATAL(probe_status(p).commit == 5);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_DAMAGED, .index = 5});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_DAMAGED, .index = 5});
     CU_ASSERT(probe_status(p).role == RAFT_FOLLOWER && probe_status(p).pindex == 4);
     CU_ASSERT(probe_find(p, RAFT_DO_TRUNCATE) != NULL && probe_note(p, RAFT_NOTE_NEED_REPAIR)->index == 5);
     probe_vote_request(p, 4, 3, 4, 'C'); /* it has not forgotten what it acknowledged */
@@ -322,7 +323,7 @@ static void a_damaged_entry_is_fetched_again(void)
     probe_free(p);
 
     p = leader(); /* one whose effect is in the state: a snapshot heals it */
-    probe_step(p, (struct raft_event){.type = RAFT_EV_DAMAGED, .index = 2});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_DAMAGED, .index = 2});
     CU_ASSERT(probe_status(p).role == RAFT_LEADER && probe_note(p, RAFT_NOTE_WANT_SNAPSHOT) != NULL);
     CU_ASSERT(probe_find(p, RAFT_DO_TRUNCATE) == NULL);
     probe_free(p);
@@ -349,10 +350,10 @@ static void each_may_follow(void)
     for (int i = 0; i < 32; i++) {
         struct probe *p = leader();
         for (int draws = 0; draws < i; draws++) /* of random numbers */
-            probe_step(p, (struct raft_event){.type = RAFT_EV_RESUBSCRIBE});
+            (void)probe_step(p, (struct raft_event){.type = RAFT_EV_RESUBSCRIBE});
         probe_response(p, 'B', 3, 4, true, PROBE_NOBODY);
         probe_response(p, 'C', 3, 4, true, PROBE_NOBODY);
-        probe_step(p, step_down_to(0));
+        (void)probe_step(p, step_down_to(0));
         chosen[successor(p) == probe_id('C')]++;
         CU_ASSERT(successor(p) == probe_id('B') || successor(p) == probe_id('C'));
         probe_free(p);
@@ -372,7 +373,7 @@ static void stepping_down_hands_over(void)
     p->now += 2 * RAFT_S;
     probe_response(p, 'B', 3, 4, true, PROBE_NOBODY);
     p->now += 2 * RAFT_S;
-    probe_step(p, step_down_to('C'));
+    (void)probe_step(p, step_down_to('C'));
     CU_ASSERT(successor(p) == probe_id('B'));
     probe_free(p);
 
@@ -380,7 +381,7 @@ static void stepping_down_hands_over(void)
     raft_id online[1] = {probe_id('C')};
     struct raft_event e = step_down_to('B');
     e.peers = (struct raft_peers){.size = 1, .count = 1, .ids = online};
-    probe_step(p, e);
+    (void)probe_step(p, e);
     CU_ASSERT(successor(p) == probe_id('C'));
     probe_free(p);
 
@@ -396,7 +397,7 @@ static void stepping_down_hands_over(void)
 static void stopping_hands_over_and_campaigns_no_more(void)
 {
     struct probe *p = leader();
-    probe_step(p, (struct raft_event){.type = RAFT_EV_STOP});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_STOP});
     CU_ASSERT(successor(p) != 0 && probe_status(p).observer && probe_status(p).role == RAFT_FOLLOWER);
     for (int i = 0; i < 5; i++) {
         probe_fire(p);
@@ -423,7 +424,7 @@ static void lost_peers_are_seen(void)
     int64_t heard = peer(p, 'C').last_heard;
     for (int i = 0; i < 3; i++) {
         p->now += 4 * RAFT_S;
-        probe_propose(p, 10);
+        (void)probe_propose(p, 10);
         probe_response(p, 'B', 3, p->index, true, PROBE_NOBODY);
     }
     CU_ASSERT(peer(p, 'B').current && peer(p, 'B').lag == 0 && peer(p, 'B').last_heard == p->now);
@@ -435,18 +436,18 @@ static void lost_peers_are_seen(void)
     CU_ASSERT(!probe_status(p).current);
     probe_append(p, 'B', 2, 2, 3, 3, 0);
     CU_ASSERT(!probe_status(p).current); /* nothing applied */
-    probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 3, .applied = 3});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 3, .applied = 3});
     CU_ASSERT(probe_status(p).current && peer(p, 'B').current && !peer(p, 'C').current);
     p->now += 2100 * RAFT_MS;
     CU_ASSERT(probe_step(p, (struct raft_event){.type = RAFT_EV_TICK}) == RAFT_OK);
     CU_ASSERT(!probe_status(p).current && !peer(p, 'B').current);
     probe_append(p, 'B', 2, 2, 3, 3, 0);
     CU_ASSERT(probe_status(p).current);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_PAUSE});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_PAUSE});
     probe_append(p, 'B', 2, 2, 3, 4, 1);
     CU_ASSERT(!probe_status(p).current); /* it could go on, and waits */
-    probe_step(p, (struct raft_event){.type = RAFT_EV_RESUME});
-    probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 4, .applied = 4});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_RESUME});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 4, .applied = 4});
     CU_ASSERT(probe_status(p).current);
     probe_append(p, 'B', 2, 2, 9, 9, 0);
     CU_ASSERT(!probe_status(p).current); /* a catch up */

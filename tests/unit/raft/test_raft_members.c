@@ -150,7 +150,7 @@ static void the_size_follows_the_known_members(void)
     CU_ASSERT_FATAL(probe_status(p).role == RAFT_LEADER);
     CU_ASSERT(probe_status(p).size == 3 && probe_status(p).quorum == 2);
     ack(p, 'B');
-    probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 1, .applied = 1});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 1, .applied = 1});
     ack(p, 'B'); /* known from now on */
     CU_ASSERT(is_member(p, 'B') && probe_status(p).size == 2 && probe_status(p).quorum == 2);
     CU_ASSERT(probe_find(p, RAFT_DO_SAVE_PEERS) == NULL ||
@@ -177,14 +177,14 @@ static void one_change_at_a_time(void)
 static void a_change_commits_under_the_new_quorum(void)
 {
     struct probe *p = leader_of("ABC", true);
-    add(p, 'D');
+    (void)add(p, 'D');
     CU_ASSERT(probe_status(p).quorum == 3);
     ack(p, 'B');
     CU_ASSERT(probe_status(p).commit == 4);
     ack(p, 'D');
     CU_ASSERT(probe_status(p).commit == 5);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 5, .applied = 5});
-    remove_peer(p, 'D');
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 5, .applied = 5});
+    (void)remove_peer(p, 'D');
     CU_ASSERT(probe_status(p).quorum == 2);
     ack(p, 'D'); /* no member any more */
     CU_ASSERT(probe_status(p).commit == 5);
@@ -218,11 +218,11 @@ static void a_snapshot_holds_the_settled_membership(void)
     probe_free(p);
 
     p = leader_of("ABC", true);
-    add(p, 'D');
+    (void)add(p, 'D');
     CU_ASSERT(raft_snapshot_head(p->r, false, &term, &index, &peers) == RAFT_OK);
     CU_ASSERT(term == 3 && index == 4 && peers.count == 3 && peers.size == 3);
     for (int i = 0; i < 10; i++)
-        probe_propose(p, 300 * 1024);
+        (void)probe_propose(p, 300 * 1024);
     probe_response(p, 'B', 3, 4, false, (struct raft_addr){RAFT_TO_CATCHUP, "catchmup"});
     CU_ASSERT(raft_snapshot_head(p->r, false, &term, &index, &peers) == RAFT_SNAPSHOT_BUSY);
     CU_ASSERT_STRING_EQUAL(raft_rc_text(RAFT_SNAPSHOT_BUSY),
@@ -256,7 +256,7 @@ static void a_removed_leader_that_is_added_again_can_lead(void)
 {
     raft_id self = probe_id('A');
     struct probe *p = leader_of("ABC", true);
-    remove_peer(p, 'A');
+    (void)remove_peer(p, 'A');
     ack(p, 'B');
     ack(p, 'C');
     const struct raft_status left = probe_status(p);
@@ -271,7 +271,7 @@ static void a_removed_leader_that_is_added_again_can_lead(void)
 static void a_removal_that_is_undone_stops_nobody(void)
 {
     struct probe *p = leader_of("ABC", true);
-    remove_peer(p, 'A');
+    (void)remove_peer(p, 'A');
     probe_append(p, 'B', 4, 3, 4, 4, 1); /* somebody else was elected and has another entry 5 */
     CU_ASSERT(is_member(p, 'A') && probe_status(p).role == RAFT_FOLLOWER && !probe_status(p).observer);
     CU_ASSERT(probe_note(p, RAFT_NOTE_REMOVED) == NULL);
@@ -320,7 +320,7 @@ static void a_learner_stores_but_commits_nothing(void)
     probe_free(p);
 
     p = leader_of("ABC", true);
-    probe_propose(p, 10);
+    (void)probe_propose(p, 10);
     ack(p, 'D');
     CU_ASSERT(probe_status(p).commit == 4);
     probe_free(p);
@@ -352,7 +352,8 @@ static void a_learner_that_restarts_is_one_still(void)
         (struct raft_stored){.snapshot_term = 2, .snapshot_index = 5, .promise_term = 2, .promise_index = 5});
     CU_ASSERT(probe_status(p).learner && probe_status(p).commit == 0);
     CU_ASSERT(probe_find(p, RAFT_DO_APPLY_SNAPSHOT) == NULL);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_LEARNER, .on = false}); /* the assignment says so */
+    (void)probe_step(p,
+                     (struct raft_event){.type = RAFT_EV_LEARNER, .on = false}); /* the assignment says so */
     CU_ASSERT(probe_find(p, RAFT_DO_APPLY_SNAPSHOT) != NULL && probe_status(p).commit == 5);
     probe_free(p);
 }
@@ -532,9 +533,9 @@ static void reports_above_the_commit_are_ignored(void)
 {
     struct probe *p = probe_follower(log_112, 2);
     probe_append(p, 'B', 2, 2, 3, 2, 0);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 3, .applied = 3});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 3, .applied = 3});
     CU_ASSERT(probe_status(p).processed == 0 && probe_status(p).applied == 0);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 2, .applied = 1});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 2, .applied = 1});
     CU_ASSERT(probe_status(p).processed == 2 && probe_status(p).applied == 1);
     probe_free(p);
 }
@@ -543,18 +544,18 @@ static void reports_above_the_commit_are_ignored(void)
 static void a_pause_holds_commits_back(void)
 {
     struct probe *p = probe_follower(log_112, 2);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_PAUSE});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_PAUSE});
     probe_append(p, 'B', 2, 2, 3, 3, 0);
     CU_ASSERT(probe_status(p).commit == 0 && probe_find(p, RAFT_DO_APPLY) == NULL);
     CU_ASSERT(probe_answer(p)->success && probe_status(p).paused && !probe_status(p).current);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_RESUME});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_RESUME});
     const struct raft_effect *up = probe_find(p, RAFT_DO_APPLY);
     CU_ASSERT(up != NULL && up->index == 1 && up->upto == 3 && probe_status(p).commit == 3);
     probe_free(p);
 
     p = probe_follower(log_112, 2); /* a candidate gives up, a leader refuses */
     probe_fire(p);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_PAUSE});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_PAUSE});
     CU_ASSERT(p->rc == RAFT_OK && probe_status(p).role == RAFT_FOLLOWER);
     probe_free(p);
     p = leader_of("ABC", true);
@@ -573,11 +574,11 @@ static void drain_and_replay_hands_all_up_again(void)
         .terms = log_112});
     probe_append(p, 'B', 2, 2, 8, 7, 0);
     CU_ASSERT(probe_status(p).commit == 7);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_DRAIN_REPLAY});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_DRAIN_REPLAY});
     CU_ASSERT(probe_count(p, RAFT_DO_APPLY_SNAPSHOT) == 1 && probe_find(p, RAFT_DO_APPLY) == NULL);
     probe_append(p, 'B', 2, 2, 8, 8, 0);
     CU_ASSERT(probe_find(p, RAFT_DO_APPLY) == NULL);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_RESUME});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_RESUME});
     const struct raft_effect *up = probe_find(p, RAFT_DO_APPLY);
     CU_ASSERT(up != NULL && up->index == 6 && up->upto == 8 && probe_count(p, RAFT_DO_APPLY) == 1);
     CU_ASSERT(probe_find(p, RAFT_DO_APPLY_SNAPSHOT) == NULL);
@@ -595,7 +596,7 @@ static void the_end_of_replay_is_told_after_what_was_recovered(void)
     const struct raft_effect *up = probe_find(p, RAFT_DO_APPLY);
     CU_ASSERT(up != NULL && up->index == 1 && up->upto == 2);
     CU_ASSERT(probe_note(p, RAFT_NOTE_CAUGHT_UP) == NULL);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_NETWORK, .on = true});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_NETWORK, .on = true});
     CU_ASSERT(probe_note(p, RAFT_NOTE_CAUGHT_UP) != NULL && probe_find(p, RAFT_DO_APPLY) == NULL);
     probe_free(p);
 }
@@ -612,10 +613,10 @@ static void a_follower_that_is_behind_stops_taking_entries(void)
     probe_append(p, 'B', 2, 2, 100001, 100001, 1); /* 100,001 are not applied now */
     CU_ASSERT(probe_find(p, RAFT_DO_SEND) == NULL && probe_find(p, RAFT_DO_APPEND) == NULL);
     CU_ASSERT(probe_status(p).overrun && probe_note(p, RAFT_NOTE_OVERRUN) != NULL);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 90000, .applied = 90000});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 90000, .applied = 90000});
     probe_append(p, 'B', 2, 2, 100001, 100001, 1);
     CU_ASSERT(probe_find(p, RAFT_DO_SEND) == NULL); /* 10,001 */
-    probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 90001, .applied = 90001});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 90001, .applied = 90001});
     probe_append(p, 'B', 2, 2, 100001, 100001, 1);
     CU_ASSERT(probe_answer(p)->success && !probe_status(p).overrun);
     probe_free(p);
@@ -626,7 +627,7 @@ static void a_follower_that_is_behind_stops_taking_entries(void)
     probe_append(p, 'B', 2, 2, 100001, 100001, 0);
     probe_append(p, 'B', 2, 2, 100001, 100001, 0);
     CU_ASSERT_FATAL(probe_status(p).overrun);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 100001, .applied = 2});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 100001, .applied = 2});
     probe_fire(p);
     CU_ASSERT(probe_status(p).role == RAFT_CANDIDATE && !probe_status(p).overrun);
     probe_free(p);
@@ -638,9 +639,9 @@ static void a_member_is_current_when_it_has_all_and_hears_its_leader(void)
     CU_ASSERT(!probe_status(p).current); /* nothing is committed, nobody leads */
     probe_append(p, 'B', 2, 2, 3, 3, 0);
     CU_ASSERT(probe_status(p).commit == 3 && !probe_status(p).current);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 3, .applied = 2});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 3, .applied = 2});
     CU_ASSERT(!probe_status(p).current); /* processed is not applied */
-    probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 3, .applied = 3});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = 3, .applied = 3});
     CU_ASSERT(probe_status(p).current);
     probe_tick_at(p, p->now + 2 * RAFT_S);
     CU_ASSERT(probe_status(p).current);
@@ -652,7 +653,7 @@ static void a_member_is_current_when_it_has_all_and_hears_its_leader(void)
     CU_ASSERT(probe_status(p).catching_up && !probe_status(p).current);
     probe_append(p, 'B', 2, 2, 3, 3, 0);
     CU_ASSERT(!probe_status(p).catching_up && probe_status(p).current);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_PAUSE});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_PAUSE});
     CU_ASSERT(probe_status(p).current); /* nothing waits */
     probe_append(p, 'B', 2, 2, 3, 4, 1);
     CU_ASSERT(!probe_status(p).current);
@@ -660,7 +661,7 @@ static void a_member_is_current_when_it_has_all_and_hears_its_leader(void)
 
     p = leader_of("ABC", true);
     CU_ASSERT(probe_status(p).current);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_DISK_FAILED});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_DISK_FAILED});
     CU_ASSERT(!probe_status(p).current);
     probe_free(p);
 }
@@ -668,7 +669,7 @@ static void a_member_is_current_when_it_has_all_and_hears_its_leader(void)
 static void after_a_write_error_a_member_is_silent(void)
 {
     struct probe *p = leader_of("ABC", true);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_DISK_FAILED});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_DISK_FAILED});
     CU_ASSERT(probe_status(p).role == RAFT_CLOSED && probe_note(p, RAFT_NOTE_CLOSED) != NULL);
     CU_ASSERT(p->deadline == INT64_MAX);
     const struct raft_effect *last = probe_sent(p, RAFT_MSG_APPEND);

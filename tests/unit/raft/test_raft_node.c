@@ -187,7 +187,8 @@ static struct raft_status status(const struct host *h)
 
 static void lead(struct host *h)
 {
-    raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = h->now, .on = true}, NULL);
+    (void)raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = h->now, .on = true},
+                          NULL);
     settle(h);
     for (int i = 0; i < 10 && !status(h).leading; i++) {
         h->now = h->deadline;
@@ -372,8 +373,9 @@ static void the_commit_index_is_saved_behind_its_entries(void)
     struct host *h = host_new();
     h->learner = true;
     host_start(h, true, false);
-    raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_LEARNER, .now = h->now}, NULL);
-    raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = h->now, .on = true}, NULL);
+    (void)raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_LEARNER, .now = h->now}, NULL);
+    (void)raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = h->now, .on = true},
+                          NULL);
     settle(h);
     struct raft_entry e = {RAFT_NORMAL, SLICE_LIT("data")};
     hear_unsynced(h, 0, 0, e);
@@ -394,14 +396,14 @@ static void nothing_is_handed_up_behind_an_entry_that_can_not_be_read(void)
         struct host *h = host_new();
         h->learner = true;
         host_start(h, false, false);
-        raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = h->now, .on = true},
-                        NULL);
+        (void)raft_node_event(h->node,
+                              &(struct raft_event){.type = RAFT_EV_NETWORK, .now = h->now, .on = true}, NULL);
         for (uint64_t at = 0; at < 3; at++)
             hear(h, at, at, (struct raft_entry){RAFT_NORMAL, SLICE_LIT("data")});
         host_kill(h); /* now the log alone has them */
         host_start(h, false, false);
-        raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = h->now, .on = true},
-                        NULL);
+        (void)raft_node_event(h->node,
+                              &(struct raft_event){.type = RAFT_EV_NETWORK, .now = h->now, .on = true}, NULL);
         CU_ASSERT(status(h).pindex == 3 && h->applied == 0);
         sim_disk_fail(h->disk,
                       (struct sim_disk_rule){.ops = SIM_OP(SIM_READ), .times = 1, .error = errors[i]});
@@ -420,12 +422,14 @@ static void who_became_a_member_is_no_learner_after_a_restart(void)
     struct host *h = host_new();
     h->learner = true;
     host_start(h, false, false);
-    raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = h->now, .on = true}, NULL);
+    (void)raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = h->now, .on = true},
+                          NULL);
     hear(h, 0, 0, (struct raft_entry){RAFT_NORMAL, SLICE_LIT("data")});
     host_kill(h);
     host_start(h, false, false);
     CU_ASSERT(status(h).learner && status(h).pindex == 1);
-    raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = h->now, .on = true}, NULL);
+    (void)raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = h->now, .on = true},
+                          NULL);
     hear(h, 1, 1, (struct raft_entry){RAFT_ADD_PEER, slice_make(&self, sizeof self)});
     CU_ASSERT(!status(h).learner);
     host_kill(h);
@@ -475,9 +479,9 @@ static void a_follower_keeps_the_received_buffer_if_the_log_stores_those_bytes(v
         struct host *h = host_new();
         h->learner = true;
         host_start(h, false, false);
-        raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_LEARNER, .now = h->now}, NULL);
-        raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = h->now, .on = true},
-                        NULL);
+        (void)raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_LEARNER, .now = h->now}, NULL);
+        (void)raft_node_event(h->node,
+                              &(struct raft_event){.type = RAFT_EV_NETWORK, .now = h->now, .on = true}, NULL);
         const struct raft_entry entry = {RAFT_NORMAL, SLICE_LIT("one")};
         const struct raft_msg m = {
             .type = RAFT_MSG_APPEND,
@@ -650,7 +654,7 @@ static void a_power_cut_leaves_the_draft_or_the_log(void)
 
 static void tell(struct host *h, enum raft_event_type type, bool on)
 {
-    raft_node_event(h->node, &(struct raft_event){.type = type, .now = h->now, .on = on}, NULL);
+    (void)raft_node_event(h->node, &(struct raft_event){.type = type, .now = h->now, .on = on}, NULL);
 }
 
 /* A stream's catch-up can end while its group waits to be reopened. The replica would stay paused for ever.

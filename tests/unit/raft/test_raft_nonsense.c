@@ -26,7 +26,7 @@ static struct probe *leader(void)
 
 static void hear(struct probe *p, struct raft_addr to, struct raft_addr reply, struct raft_msg m)
 {
-    probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE, .to = to, .reply = reply, .msg = &m});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE, .to = to, .reply = reply, .msg = &m});
 }
 
 /* Nothing has happened at all. */
@@ -284,30 +284,33 @@ static void a_full_group_takes_nobody(void)
     struct raft_update u;
     struct raft_status s;
     int64_t now = RAFT_S;
-    raft_step(r, &(struct raft_event){.type = RAFT_EV_START, .now = now}, &u);
-    raft_step(r, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = now, .on = true}, &u);
-    raft_step(r, &(struct raft_event){.type = RAFT_EV_TICK, .now = now = u.deadline}, &u);
-    raft_step(r, &(struct raft_event){.type = RAFT_EV_DURABLE, .now = now, .op = 100}, &u);
+    (void)raft_step(r, &(struct raft_event){.type = RAFT_EV_START, .now = now}, &u);
+    (void)raft_step(r, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = now, .on = true}, &u);
+    (void)raft_step(r, &(struct raft_event){.type = RAFT_EV_TICK, .now = now = u.deadline}, &u);
+    (void)raft_step(r, &(struct raft_event){.type = RAFT_EV_DURABLE, .now = now, .op = 100}, &u);
     for (uint64_t op = 1; op < 10; op++)
-        raft_step(r, &(struct raft_event){.type = RAFT_EV_DURABLE, .now = now, .op = op}, &u);
+        (void)raft_step(r, &(struct raft_event){.type = RAFT_EV_DURABLE, .now = now, .op = op}, &u);
     for (unsigned i = 1; i < RAFT_PEERS_MAX; i++) {
         struct raft_msg m = {.type = RAFT_MSG_VOTE_RESPONSE,
                              .vote_response = {.term = 1, .peer = ids[i], .granted = true}};
-        raft_step(r, &(struct raft_event){.type = RAFT_EV_MESSAGE, .now = now, .to = inbox, .msg = &m}, &u);
+        (void)raft_step(r, &(struct raft_event){.type = RAFT_EV_MESSAGE, .now = now, .to = inbox, .msg = &m},
+                        &u);
     }
     for (unsigned i = 1; i < RAFT_PEERS_MAX; i++) {
         struct raft_msg m = {.type = RAFT_MSG_APPEND_RESPONSE,
                              .append_response = {1, 1, ids[i], true, false, false, false}};
-        raft_step(r, &(struct raft_event){.type = RAFT_EV_MESSAGE, .now = now, .to = inbox, .msg = &m}, &u);
+        (void)raft_step(r, &(struct raft_event){.type = RAFT_EV_MESSAGE, .now = now, .to = inbox, .msg = &m},
+                        &u);
     }
     for (uint64_t op = 1; op < 20; op++)
-        raft_step(r, &(struct raft_event){.type = RAFT_EV_DURABLE, .now = now, .op = op}, &u);
+        (void)raft_step(r, &(struct raft_event){.type = RAFT_EV_DURABLE, .now = now, .op = op}, &u);
     raft_get_status(r, &s);
     CU_ASSERT_FATAL(s.role == RAFT_LEADER && s.commit == 1);
     for (int i = 0; i < 10; i++) {
         struct raft_msg m = {.type = RAFT_MSG_APPEND_RESPONSE,
                              .append_response = {1, 1, probe_id('Z'), true, false, false, false}};
-        raft_step(r, &(struct raft_event){.type = RAFT_EV_MESSAGE, .now = now, .to = inbox, .msg = &m}, &u);
+        (void)raft_step(r, &(struct raft_event){.type = RAFT_EV_MESSAGE, .now = now, .to = inbox, .msg = &m},
+                        &u);
     }
     raft_get_status(r, &s);
     CU_ASSERT(s.pindex == 1 && s.peers.count == RAFT_PEERS_MAX);
@@ -503,7 +506,7 @@ static void engine_lives(struct raft *r, struct listener *l, struct sched *s, in
         e.type = RAFT_EV_TICK;
         break;
     }
-    engine_step(r, l, e);
+    (void)engine_step(r, l, e);
 }
 
 static void the_engine_survives_whatever_it_hears(void)
@@ -520,14 +523,15 @@ static void the_engine_survives_whatever_it_hears(void)
         CU_ASSERT_FATAL(r != NULL);
         int64_t now = 1000 * RAFT_S;
         uint64_t term = 0;
-        engine_step(r, &l, (struct raft_event){.type = RAFT_EV_START, .now = now});
-        engine_step(r, &l, (struct raft_event){.type = RAFT_EV_NETWORK, .now = now, .on = true});
+        (void)engine_step(r, &l, (struct raft_event){.type = RAFT_EV_START, .now = now});
+        (void)engine_step(r, &l, (struct raft_event){.type = RAFT_EV_NETWORK, .now = now, .on = true});
         for (int i = 0; i < 2000; i++) {
             struct drawn d;
             draw_message(&d, s, r, l.catchup, l.progress);
-            engine_step(r, &l,
-                        (struct raft_event){
-                            .type = RAFT_EV_MESSAGE, .now = now, .to = d.to, .reply = d.reply, .msg = &d.m});
+            (void)engine_step(
+                r, &l,
+                (struct raft_event){
+                    .type = RAFT_EV_MESSAGE, .now = now, .to = d.to, .reply = d.reply, .msg = &d.m});
             is_sound(r, &term);
             if (sched_below(s, 2) == 0)
                 engine_lives(r, &l, s, &now);
@@ -616,7 +620,8 @@ static struct raft_node *node_open(struct host *h, struct sim_disk *disk, uint64
     h->catchup = h->progress = stream;
     CU_ASSERT_FATAL(raft_node_open(&c, now, now, &h->node) == 0);
     raft_node_start(h->node, now);
-    raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = now, .on = true}, NULL);
+    (void)raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = now, .on = true},
+                          NULL);
     return h->node;
 }
 
@@ -694,7 +699,7 @@ static void a_node_survives_whatever_it_hears(void)
             if (sched_below(s, 3) == 0)
                 raft_node_sync(h.node, now);
             if (sched_below(s, 20) == 0)
-                raft_node_snapshot(h.node, now, SLICE_LIT("state"), true);
+                (void)raft_node_snapshot(h.node, now, SLICE_LIT("state"), true);
             is_sound(raft_node_raft(h.node), &term);
             CU_ASSERT_FATAL(raft_node_error(h.node) == 0);
             if (sched_below(s, 300) == 0) {

@@ -21,7 +21,7 @@ static bool completes(struct probe *p, char from, uint64_t term, uint64_t index)
     const struct raft_msg m = {
         .type = RAFT_MSG_APPEND_RESPONSE,
         .append_response = {.term = term, .index = index, .peer = probe_id(from), .receipt = true}};
-    probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE, .to = p->appends, .msg = &m});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE, .to = p->appends, .msg = &m});
     return probe_note(p, RAFT_NOTE_WRITTEN) != NULL;
 }
 
@@ -31,7 +31,7 @@ static void a_receipt_follows_the_write(void)
     p->hold_disk = true;
     probe_append(p, 'B', 2, 2, 3, 0, 1);
     CU_ASSERT(probe_find(p, RAFT_DO_SEND) == NULL);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_RECEIPTS, .on = true});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_RECEIPTS, .on = true});
     probe_append(p, 'B', 2, 2, 4, 0, 1);
     const struct raft_effect *sent = probe_sent(p, RAFT_MSG_APPEND_RESPONSE);
     CU_ASSERT_FATAL(sent != NULL && probe_count(p, RAFT_DO_SEND) == 1);
@@ -60,7 +60,7 @@ static void only_members_count_and_only_for_the_last_entry(void)
     CU_ASSERT(!completes(p, 'C', 2, 5) && !completes(p, 'C', 3, 4) && !completes(p, 'C', 3, 6));
     CU_ASSERT(completes(p, 'C', 3, 5));
     CU_ASSERT_EQUAL(probe_status(p).commit, 4);
-    probe_propose(p, 1);
+    (void)probe_propose(p, 1);
     CU_ASSERT(!completes(p, 'D', 3, 5) && !completes(p, 'D', 3, 6));
     probe_free(p);
 }
@@ -70,7 +70,7 @@ static void stalled_disks_end_the_reports(void)
     struct probe *p = leader_of("ABC");
     for (uint64_t index = 5; index < 5 + RAFT_WRITTEN_MAX; index++) {
         CU_ASSERT(completes(p, 'B', 3, index));
-        probe_propose(p, 1);
+        (void)probe_propose(p, 1);
     }
     CU_ASSERT(!completes(p, 'B', 3, 5 + RAFT_WRITTEN_MAX));
     probe_free(p);
@@ -83,7 +83,7 @@ static uint64_t commit_after(struct probe *p, char from, uint64_t index, bool ow
         .type = RAFT_MSG_APPEND_RESPONSE,
         .append_response = {
             .term = 3, .index = index, .peer = probe_id(from), .receipt = true, .firm = true}};
-    probe_step(
+    (void)probe_step(
         p, (struct raft_event){.type = RAFT_EV_MESSAGE, .firm = own_is_firm, .to = p->appends, .msg = &m});
     return probe_status(p).commit;
 }
@@ -91,7 +91,7 @@ static uint64_t commit_after(struct probe *p, char from, uint64_t index, bool ow
 static struct probe *written_leader_of(const char *members)
 {
     struct probe *p = leader_of(members);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_COMMIT_WRITTEN, .on = true});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_COMMIT_WRITTEN, .on = true});
     return p;
 }
 
@@ -101,7 +101,7 @@ static void firm_receipts_of_all_members_commit(void)
     CU_ASSERT(commit_after(p, 'B', 5, true) == 4 && commit_after(p, 'C', 5, true) == 4);
     probe_free(p);
     p = written_leader_of("ABC");
-    probe_propose(p, 1);
+    (void)probe_propose(p, 1);
     CU_ASSERT_EQUAL(commit_after(p, 'B', 6, true), 4);
     completes(p, 'C', 3, 6); /* a plain one */
     CU_ASSERT(commit_after(p, 'X', 6, true) == 4 && commit_after(p, 'C', 7, true) == 4);
@@ -115,11 +115,11 @@ static void a_firm_receipt_counts_for_100_ms(void)
     struct probe *p = written_leader_of("ABC");
     commit_after(p, 'B', 5, true);
     p->now += RAFT_FIRM_FOR + 1;
-    probe_propose(p, 1);
+    (void)probe_propose(p, 1);
     CU_ASSERT_EQUAL(commit_after(p, 'C', 5, true), 4);
     for (uint64_t index = 6; index < 30; index++) { /* Each commits 40 ms after its proposal. */
         p->now += 40 * RAFT_MS;
-        probe_propose(p, 1);
+        (void)probe_propose(p, 1);
         commit_after(p, 'B', index, true);
         CU_ASSERT_EQUAL(commit_after(p, 'C', index, true), index);
     }
@@ -131,17 +131,18 @@ static void receipts_do_not_pass_an_entry_that_must_be_synced(void)
     const struct raft_entry purge = {RAFT_NORMAL, SLICE_LIT("purge")};
     for (int changes_members = 0; changes_members < 2; changes_members++) {
         struct probe *p = written_leader_of("ABCD");
-        probe_step(p, changes_members
-                          ? (struct raft_event){.type = RAFT_EV_REMOVE_PEER, .peer = probe_id('D')}
-                          : (struct raft_event){
-                                .type = RAFT_EV_PROPOSE, .must_sync = true, .entries = &purge, .count = 1});
-        probe_propose(p, 1);
+        (void)probe_step(
+            p, changes_members
+                   ? (struct raft_event){.type = RAFT_EV_REMOVE_PEER, .peer = probe_id('D')}
+                   : (struct raft_event){
+                         .type = RAFT_EV_PROPOSE, .must_sync = true, .entries = &purge, .count = 1});
+        (void)probe_propose(p, 1);
         for (char from = 'B'; from <= 'D'; from++)
             CU_ASSERT_EQUAL(commit_after(p, from, 7, true), 4);
         probe_response(p, 'B', 3, 6, true, PROBE_NOBODY);
         probe_response(p, 'C', 3, 6, true, PROBE_NOBODY);
         CU_ASSERT_EQUAL(probe_status(p).commit, 6);
-        probe_propose(p, 1);
+        (void)probe_propose(p, 1);
         for (char from = 'B'; from <= 'D'; from++)
             commit_after(p, from, probe_status(p).pindex, true);
         CU_ASSERT_EQUAL(probe_status(p).commit, probe_status(p).pindex);
@@ -154,7 +155,7 @@ static void earlier_releases_read_a_firm_receipt_as_a_refusal(void)
     uint8_t wire[32];
     struct probe *p = probe_follower(log_112, 2);
     p->hold_disk = true;
-    probe_step(p, (struct raft_event){.type = RAFT_EV_COMMIT_WRITTEN, .on = true});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_COMMIT_WRITTEN, .on = true});
     probe_append(p, 'B', 2, 2, 3, 0, 1);
     const struct raft_effect *sent = probe_sent(p, RAFT_MSG_APPEND_RESPONSE);
     CU_ASSERT_FATAL(sent != NULL && probe_answer(p)->firm && sent->reply.place == RAFT_TO_NOBODY);
@@ -198,21 +199,22 @@ static void a_leader_lets_fsyncs_wait_only_while_receipts_commit(void)
     const struct raft_entry purge = {RAFT_NORMAL, SLICE_LIT("purge")};
     for (int cause = 0; cause < CAUSES; cause++) {
         struct probe *p = written_leader_of("ABC");
-        probe_propose(p, 1);
+        (void)probe_propose(p, 1);
         commit_after(p, 'B', 6, true);
         CU_ASSERT_FALSE(raft_may_defer_sync(p->r));
         CU_ASSERT(commit_after(p, 'C', 5, true) == 5 && announces(p, true));
         if (cause == PURGE)
-            probe_step(p, (struct raft_event){
-                              .type = RAFT_EV_PROPOSE, .must_sync = true, .entries = &purge, .count = 1});
+            (void)probe_step(p,
+                             (struct raft_event){
+                                 .type = RAFT_EV_PROPOSE, .must_sync = true, .entries = &purge, .count = 1});
         else if (cause == REMOVAL)
-            probe_step(p, (struct raft_event){.type = RAFT_EV_REMOVE_PEER, .peer = probe_id('C')});
+            (void)probe_step(p, (struct raft_event){.type = RAFT_EV_REMOVE_PEER, .peer = probe_id('C')});
         else if (cause == PLAIN_RECEIPT)
             completes(p, 'C', 3, 6);
         else if (cause == OWN_LAG)
             commit_after(p, 'C', 6, false);
         else if (cause == SETTING)
-            probe_step(p, (struct raft_event){.type = RAFT_EV_COMMIT_WRITTEN, .on = false});
+            (void)probe_step(p, (struct raft_event){.type = RAFT_EV_COMMIT_WRITTEN, .on = false});
         else
             probe_response(p, cause == OVERTAKEN ? 'B' : 'C', 3, 6, true, PROBE_NOBODY);
         CU_ASSERT(announces(p, false));

@@ -329,7 +329,7 @@ static void join_network(struct net_task *task, struct net_loop *loop)
     struct member *m = member_of(task);
     struct raft_event e = {.type = RAFT_EV_NETWORK, .on = true, .now = raft_group_now(m->group)};
     (void)loop;
-    raft_node_event(raft_group_node(m->group), &e, NULL);
+    (void)raft_node_event(raft_group_node(m->group), &e, NULL);
     sem_post(&m->w->step);
 }
 
@@ -668,7 +668,7 @@ static void open_neighbours(struct net_task *task, struct net_loop *loop)
         struct lone *l = &n->lone[i];
         CU_ASSERT_EQUAL_FATAL(raft_group_open(n->w->members[0].shard, &c, &lone_upper, l, &l->group), 0);
         struct raft_event e = {.type = RAFT_EV_NETWORK, .on = true, .now = raft_group_now(l->group)};
-        raft_node_event(raft_group_node(l->group), &e, NULL);
+        (void)raft_node_event(raft_group_node(l->group), &e, NULL);
     }
     sem_post(&n->w->step);
 }
@@ -680,7 +680,7 @@ static void propose_and_close(struct net_task *task, struct net_loop *loop)
     (void)loop;
     struct raft_entry e = {RAFT_NORMAL, SLICE_LIT("first")};
     struct lone *middle = &n->lone[1];
-    raft_node_event(
+    (void)raft_node_event(
         raft_group_node(middle->group),
         &(struct raft_event){
             .type = RAFT_EV_PROPOSE, .now = raft_group_now(middle->group), .entries = &e, .count = 1},

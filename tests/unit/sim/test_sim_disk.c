@@ -160,11 +160,11 @@ static void test_cut_files(void)
     for (uint64_t seed = 0; seed < 400; seed++) {
         struct rig r = rig_new(seed);
         struct disk_file *f = must_open(&r, "/d/a", DISK_WRITE | DISK_CREATE);
-        disk_pwrite(f, "SAFE", 4, 0);
-        disk_sync(f);
-        disk_sync_dir(r.d, "/d");
-        disk_pwrite(f, "first.", 6, 4);
-        disk_pwrite(f, "second", 6, 10);
+        (void)disk_pwrite(f, "SAFE", 4, 0);
+        (void)disk_sync(f);
+        (void)disk_sync_dir(r.d, "/d");
+        (void)disk_pwrite(f, "first.", 6, 4);
+        (void)disk_pwrite(f, "second", 6, 10);
         sim_disk_crash(r.sim);
         CU_ASSERT_EQUAL(disk_pwrite(f, "x", 1, 0), -EIO);
         disk_close(f);
@@ -190,10 +190,10 @@ static void test_cut_overwrite(void)
     for (uint64_t seed = 0; seed < 100; seed++) {
         struct rig r = rig_new(seed);
         put(&r, "/d/a", "old old old", true);
-        disk_sync_dir(r.d, "/d");
+        (void)disk_sync_dir(r.d, "/d");
         struct disk_file *f = must_open(&r, "/d/a", DISK_WRITE);
-        disk_truncate(f, 3);
-        disk_pwrite(f, "new", 3, 0);
+        (void)disk_truncate(f, 3);
+        (void)disk_pwrite(f, "new", 3, 0);
         disk_close(f);
         cut(&r);
         const char *text = get(&r, "/d/a");
@@ -212,11 +212,11 @@ static void test_cut_replace(void)
     for (uint64_t seed = 0; seed < 200; seed++) {
         struct rig r = rig_new(seed);
         put(&r, "/d/a", "old", true);
-        disk_sync_dir(r.d, "/d");
+        (void)disk_sync_dir(r.d, "/d");
         put(&r, "/d/a.tmp", "new", true);
-        disk_rename(r.d, "/d/a.tmp", "/d/a");
+        (void)disk_rename(r.d, "/d/a.tmp", "/d/a");
         if (seed % 2 == 0)
-            disk_sync_dir(r.d, "/d");
+            (void)disk_sync_dir(r.d, "/d");
         cut(&r);
         const char *text = get(&r, "/d/a");
         CU_ASSERT(strcmp(text, "new") == 0 || (seed % 2 == 1 && strcmp(text, "old") == 0));
@@ -235,12 +235,12 @@ static void test_cut_names(void)
         struct rig r = rig_new(seed);
         sim_disk_mkdirs(r.sim, "/e");
         put(&r, "/d/x", "A", true);
-        disk_sync_dir(r.d, "/d");
-        disk_rename(r.d, "/d/x", "/d/y");
-        disk_rename(r.d, "/d/y", "/e/z");
+        (void)disk_sync_dir(r.d, "/d");
+        (void)disk_rename(r.d, "/d/x", "/d/y");
+        (void)disk_rename(r.d, "/d/y", "/e/z");
         put(&r, "/d/x", "B", true);
         if (seed % 3 == 0)
-            disk_sync_dir(r.d, "/e");
+            (void)disk_sync_dir(r.d, "/e");
         cut(&r);
         int seen = 0;
         const char *paths[] = {"/d/x", "/d/y", "/e/z"};
@@ -259,9 +259,9 @@ static void test_cut_folder(void)
     unsigned kept = 0;
     for (uint64_t seed = 0; seed < 100; seed++) {
         struct rig r = rig_new(seed);
-        disk_mkdir(r.d, "/d/sub");
+        (void)disk_mkdir(r.d, "/d/sub");
         put(&r, "/d/sub/a", "x", true);
-        disk_sync_dir(r.d, "/d/sub");
+        (void)disk_sync_dir(r.d, "/d/sub");
         cut(&r);
         const char *text = get(&r, "/d/sub/a");
         struct disk_stat st;
@@ -353,7 +353,7 @@ static void test_short_write(void)
         sim_disk_fail(r.sim, (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .times = 1, .error = -EIO});
         CU_ASSERT_EQUAL(disk_pwrite(f, "abcd", 4, 0), -EIO);
         struct disk_stat st;
-        disk_file_stat(f, &st);
+        (void)disk_file_stat(f, &st);
         CU_ASSERT(st.size <= 4);
         some = some || st.size > 0;
         none = none || st.size == 0;
@@ -371,11 +371,11 @@ static void test_failed_sync(void)
     for (uint64_t seed = 0; seed < 200; seed++) {
         struct rig r = rig_new(seed);
         struct disk_file *f = must_open(&r, "/d/a", DISK_WRITE | DISK_CREATE);
-        disk_sync_dir(r.d, "/d");
-        disk_pwrite(f, "lost", 4, 0);
+        (void)disk_sync_dir(r.d, "/d");
+        (void)disk_pwrite(f, "lost", 4, 0);
         sim_disk_fail(r.sim, (struct sim_disk_rule){.ops = SIM_OP(SIM_SYNC), .times = 1, .error = -EIO});
         CU_ASSERT_EQUAL(disk_sync(f), -EIO);
-        disk_pwrite(f, "kept", 4, 4);
+        (void)disk_pwrite(f, "kept", 4, 4);
         CU_ASSERT_EQUAL(disk_sync(f), 0);
         CU_ASSERT_STRING_EQUAL(get(&r, "/d/a"), "lostkept");
         disk_close(f);
@@ -404,7 +404,7 @@ static void test_stuck(void)
             const char *path = how == MOVED ? "/d/b" : "/d/a";
             put(&r, "/d/a", "old", true);
             struct disk_file *f = must_open(&r, "/d/a", DISK_WRITE);
-            disk_pwrite(f, "bytes", 5, 0);
+            (void)disk_pwrite(f, "bytes", 5, 0);
             sim_disk_fail(r.sim, (struct sim_disk_rule){.ops = SIM_OP(SIM_SYNC), .times = 1, .error = -EIO});
             CU_ASSERT_EQUAL(disk_sync(f), -EIO);
             if (how == CUT)
@@ -439,7 +439,7 @@ static void test_full(void)
     CU_ASSERT_EQUAL(disk_reserve(a, 6), 0);
     CU_ASSERT_EQUAL(disk_pwrite(b, "12345", 5, 0), -ENOSPC);
     struct disk_stat st;
-    disk_file_stat(b, &st);
+    (void)disk_file_stat(b, &st);
     CU_ASSERT_EQUAL(st.size, 4);
     CU_ASSERT_EQUAL(disk_pwrite(a, "123456", 6, 0), 6);
     CU_ASSERT_EQUAL(disk_pwrite(a, "7", 1, 6), -ENOSPC);
@@ -449,7 +449,7 @@ static void test_full(void)
     CU_ASSERT_EQUAL(avail, 0);
     CU_ASSERT_EQUAL(total, 10);
     disk_close(b);
-    disk_unlink(r.d, "/d/b");
+    (void)disk_unlink(r.d, "/d/b");
     CU_ASSERT_EQUAL(disk_pwrite(a, "7890", 4, 6), 4);
     disk_close(a);
     rig_free(&r);
@@ -460,7 +460,7 @@ static void test_rot(void)
     struct rig r = rig_new(9);
     put(&r, "/d/a", "aaaa", true);
     put(&r, "/d/b.blk", "bbbb", true);
-    disk_sync_dir(r.d, "/d");
+    (void)disk_sync_dir(r.d, "/d");
     CU_ASSERT_EQUAL(sim_disk_flip(r.sim, "/d/a", 1, 3), 0);
     CU_ASSERT_EQUAL(sim_disk_flip(r.sim, "/d/a", 4, 3), -EINVAL);
     CU_ASSERT_EQUAL(sim_disk_flip(r.sim, "/d/c", 0, 3), -ENOENT);
@@ -525,20 +525,20 @@ static uint64_t history(uint64_t seed)
         switch (sched_below(r.s, 8)) {
         default:
             if (disk_open(r.d, path, DISK_WRITE | DISK_CREATE, &f) == 0) {
-                disk_pwrite(f, "some bytes of text", 18, sched_below(r.s, 40));
+                (void)disk_pwrite(f, "some bytes of text", 18, sched_below(r.s, 40));
                 if (sched_below(r.s, 2) == 0)
-                    disk_sync(f);
+                    (void)disk_sync(f);
                 disk_close(f);
             }
             break;
         case 4:
-            disk_rename(r.d, path, to);
+            (void)disk_rename(r.d, path, to);
             break;
         case 5:
-            disk_unlink(r.d, path);
+            (void)disk_unlink(r.d, path);
             break;
         case 6:
-            disk_sync_dir(r.d, "/d");
+            (void)disk_sync_dir(r.d, "/d");
             break;
         case 7:
             if (sched_below(r.s, 10) == 0)

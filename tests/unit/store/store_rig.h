@@ -101,7 +101,7 @@ static inline void down(struct rig *r)
     if (r->storage == NULL)
         return;
     if (r->s != NULL)
-        store_close(r->s, NOW);
+        (void)store_close(r->s, NOW);
     storage_port_free(r->host.port);
     storage_close(r->storage);
     store_cache_free(r->host.cache);

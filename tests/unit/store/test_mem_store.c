@@ -134,7 +134,7 @@ static void test_remove(void)
     add(s, "a", "", "", NOW, 0);
     CU_ASSERT(store_purge(s, SLICE_LIT("a"), 0, 0, &purged) == STORE_OK && purged == 2);
     CU_ASSERT(seen.last_seq == 0 && seen.last_subject[0] == 0 && seen.msgs == 0 && seen.bytes == 0);
-    store_close(s, NOW);
+    (void)store_close(s, NOW);
 }
 
 /* covers: ST-188 */
@@ -148,7 +148,7 @@ static void test_passed_over(void)
     CU_ASSERT_EQUAL(store_skip(s, 0, 1, NOW + 9), STORE_OK);
     store_state(s, &st);
     CU_ASSERT(st.last == 3 && st.last_ts == NOW + 5);
-    store_close(s, NOW);
+    (void)store_close(s, NOW);
 }
 
 /* A gap costs nothing, however wide. */
@@ -172,7 +172,7 @@ static void test_gaps(void)
     CU_ASSERT(len < 100);
     free(buf);
     CU_ASSERT_EQUAL(sync_deletes(s, SLICE_LIT("\x21\x02\xff\xff\xff\xff\xff\xff\xff\x1f")), STORE_OK);
-    store_close(s, NOW);
+    (void)store_close(s, NOW);
 }
 
 /* With subject delete markers what expires is handed up, again after two seconds, and not removed. */
@@ -196,7 +196,7 @@ static void test_markers(void)
     CU_ASSERT_EQUAL(store_expire(s, NOW + 13 * SECOND, 100, &due), STORE_OK);
     CU_ASSERT_EQUAL(seen.expired_count, 2);
     bool removed;
-    store_remove(s, 2, STORE_REMOVE, &removed);
+    (void)store_remove(s, 2, STORE_REMOVE, &removed);
     seen.expired_count = 0;
     CU_ASSERT_EQUAL(store_expire(s, NOW + 200 * SECOND, 100, &due), STORE_OK);
     CU_ASSERT(seen.expired_count == 1 && seen.expired[0] == 1 && !seen.last_of_subject[0]);
@@ -205,7 +205,7 @@ static void test_markers(void)
     CU_ASSERT(seen.expired_count == 1 && due == NOW + 202 * SECOND);
     CU_ASSERT_EQUAL(store_expire(s, due, 100, &due), STORE_OK);
     CU_ASSERT_EQUAL(seen.expired_count, 2);
-    store_close(s, NOW);
+    (void)store_close(s, NOW);
 }
 
 /* A call removes no more than it may, and says that there is more to do. */
@@ -220,7 +220,7 @@ static void test_expire_bounded(void)
     CU_ASSERT(seen.msgs == 6 && due == NOW + 2 * SECOND);
     CU_ASSERT_EQUAL(store_expire(s, NOW + 2 * SECOND, 100, &due), STORE_OK);
     CU_ASSERT(seen.msgs == 0 && due == STORE_TIME_NONE);
-    store_close(s, NOW);
+    (void)store_close(s, NOW);
 }
 
 /* Many messages on few subjects among many others: the walks that ask the subject index. */
@@ -253,7 +253,7 @@ static void test_sparse(void)
     while (store_batch(s, set, next, out, 4, &n, &next) == STORE_OK)
         found += n;
     CU_ASSERT_EQUAL(found, 4);
-    store_close(s, NOW);
+    (void)store_close(s, NOW);
 }
 
 /* No sequence is beyond what a file could hold, and a refused call changes nothing. */
@@ -274,7 +274,7 @@ static void test_highest_sequence(void)
     CU_ASSERT_EQUAL(store_compact(s, STORE_SEQUENCE_MAX + 1, &purged), STORE_OK);
     CU_ASSERT_EQUAL(purged, 1);
     CU_ASSERT_EQUAL(store_skip(s, 0, 1, NOW), STORE_INVALID);
-    store_close(s, NOW);
+    (void)store_close(s, NOW);
 }
 
 /* A TTL that ends beyond all time does not end at once. */
@@ -293,7 +293,7 @@ static void test_endless_ttl(void)
     CU_ASSERT_EQUAL(store_expire(s, NOW + SECOND, 9, &due), STORE_OK);
     store_state(s, &st);
     CU_ASSERT_EQUAL(st.msgs, 1);
-    store_close(s, NOW);
+    (void)store_close(s, NOW);
 }
 
 /* Of messages that were handed up and then removed nothing is kept. */
@@ -311,7 +311,7 @@ static void test_handed_up_is_forgotten(void)
     CU_ASSERT_EQUAL(mem_of(s)->handed_up.count, 1);
     CU_ASSERT_EQUAL(store_remove(s, 1, STORE_REMOVE, &removed), STORE_OK);
     CU_ASSERT_EQUAL(mem_of(s)->handed_up.count, 0);
-    store_close(s, NOW);
+    (void)store_close(s, NOW);
 }
 
 /* A message without a subject matches everything and no pattern. */
@@ -337,7 +337,7 @@ static void test_no_subject(void)
     CU_ASSERT_EQUAL(store_purge(s, SLICE_LIT(">"), 0, 1, &purged), STORE_OK);
     CU_ASSERT_EQUAL(purged, 2);
     CU_ASSERT(store_load(s, 1, &m) == STORE_OK && store_load(s, 2, &m) == STORE_NOT_FOUND);
-    store_close(s, NOW);
+    (void)store_close(s, NOW);
 }
 
 /* A payload from MEM_APART_MIN on has a block of exactly its size. Every kind of removal frees it, which
@@ -368,7 +368,7 @@ static void test_large_payloads(void)
     CU_ASSERT(store_remove(s, 3, STORE_REMOVE_ERASE, &removed) == STORE_OK && removed);
     CU_ASSERT(store_purge(s, SLICE_LIT("odd"), 0, 0, &purged) == STORE_OK && purged == 6);
     CU_ASSERT(store_load(s, COUNT, &m) == STORE_OK && slice_eq(m.data, slice_make(text + COUNT - 1, 16384)));
-    store_close(s, NOW);
+    (void)store_close(s, NOW);
 }
 
 static void test_erase_clears_every_part(void)

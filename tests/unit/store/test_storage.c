@@ -74,7 +74,7 @@ static void what_is_purged_or_deleted_gives_its_space_back(void)
         r.s = purge ? r.s : NULL;
         work(&r);
         CU_ASSERT(sim_disk_used(r.sim) < used - BYTES * 3 / 4);
-        store_close(other, NOW);
+        (void)store_close(other, NOW);
         stop(&r);
     }
 }

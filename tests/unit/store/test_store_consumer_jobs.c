@@ -132,7 +132,7 @@ static void test_many_consumers_and_a_message_share_one_fsync(void)
     sim_disk_crash(r.sim);
     for (size_t i = 0; i < MANY; i++) {
         CU_ASSERT_TRUE(consumer_store_is_saved(c[i]));
-        consumer_store_close(c[i], NOW);
+        (void)consumer_store_close(c[i], NOW);
     }
     die(&r, true);
     for (size_t i = 0; i < MANY; i++) {
@@ -158,7 +158,7 @@ static uint64_t bytes_of_100_acks(uint64_t pending)
     lose(&r, c, true);
     c = open_one(&r, 0, 0);
     CU_ASSERT_EQUAL(consumer_store_state(c)->pending.count, pending - 100);
-    consumer_store_close(c, NOW);
+    (void)consumer_store_close(c, NOW);
     stop(&r);
     return bytes;
 }
@@ -185,7 +185,7 @@ static void test_an_ack_does_not_pay_for_the_changes_before_it(void)
     uint64_t before = sim_disk_counts(r.sim)->bytes_written;
     CU_ASSERT(consumer_store_acked(c, 2, 2) == STORE_OK && confirm(&r, c) == STORE_OK);
     CU_ASSERT(sim_disk_counts(r.sim)->bytes_written - before < 3 * DISK_PAGE);
-    consumer_store_close(c, NOW);
+    (void)consumer_store_close(c, NOW);
     stop(&r);
 }
 
@@ -203,7 +203,7 @@ static void test_the_log_stays_small(void)
             CU_ASSERT_EQUAL(confirm(&r, c), STORE_OK);
     }
     CU_ASSERT(disk_stat(r.disk, DIR "/o.log", &st) == 0 && st.size < 300000);
-    consumer_store_close(c, NOW);
+    (void)consumer_store_close(c, NOW);
     stop(&r);
 }
 
@@ -258,7 +258,7 @@ static void test_any_changes_come_back(void)
             buf_free(&want);
             buf_free(&got);
         }
-        consumer_store_close(c, NOW);
+        (void)consumer_store_close(c, NOW);
         stop(&r);
     }
 }
@@ -315,7 +315,7 @@ static void check_found(struct rig *r, const struct life *l)
     CU_ASSERT((is_old && !l->updated) || (is_new && l->tried));
     struct consumer_store *c = open_one(r, 0, 0);
     CU_ASSERT(fault[0] == 0 && delivered(c) >= l->confirmed && delivered(c) <= l->handed);
-    consumer_store_close(c, NOW);
+    (void)consumer_store_close(c, NOW);
 }
 
 /* With a journal of 1 byte every group begins a segment, so the files are synced all along. */
@@ -384,7 +384,7 @@ static void test_a_failed_write_is_reported_and_repeated(void)
     lose(&r, c, true);
     c = open_one(&r, 0, 0);
     CU_ASSERT_EQUAL(delivered(c), 1);
-    consumer_store_close(c, NOW);
+    (void)consumer_store_close(c, NOW);
     stop(&r);
 }
 
@@ -406,7 +406,7 @@ static void test_a_name_is_used_again(void)
         lose(&r, c, seed % 2);
         c = open_one(&r, 0, 0);
         CU_ASSERT(delivered(c) == 3 || (seed % 2 && delivered(c) >= 1 && delivered(c) < 3));
-        consumer_store_close(c, NOW);
+        (void)consumer_store_close(c, NOW);
         stop(&r);
     }
 }
@@ -436,7 +436,7 @@ static void test_a_sync_interval_costs_one_fsync_and_bounds_the_loss(void)
         lose(&r, c, seed & 1);
         c = open_one(&r, 0, INTERVAL);
         CU_ASSERT(fault[0] == 0 && delivered(c) >= (seed & 1 ? 10 : 20));
-        consumer_store_close(c, NOW);
+        (void)consumer_store_close(c, NOW);
         stop(&r);
     }
 }
@@ -485,7 +485,7 @@ static void test_a_kill_during_a_checkpoint_keeps_what_was_confirmed(void)
             CU_ASSERT(power ||
                       (delivered(c) == confirmed && consumer_store_state(c)->pending.count == pending));
         }
-        consumer_store_close(c, NOW);
+        (void)consumer_store_close(c, NOW);
         stop(&r);
     }
 }
@@ -518,7 +518,7 @@ static void test_a_bad_state_file_falls_back_to_the_log(void)
             c = open_one(&r, 0, 0);
             CU_ASSERT_STRING_EQUAL(fault, opened == 0 ? cases[i].fault : "");
             CU_ASSERT_EQUAL(delivered(c), cases[i].delivered);
-            consumer_store_close(c, NOW);
+            (void)consumer_store_close(c, NOW);
         }
         stop(&r);
     }

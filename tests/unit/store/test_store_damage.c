@@ -141,15 +141,15 @@ static void test_length_that_leads_too_far(void)
     r.o.block_size = 1000;
     up(&r);
     put(&r, "a");
-    store_append(r.s,
-                 &(struct store_append){.ts = NOW,
-                                        .subject = SLICE_LIT("a"),
-                                        .data = SLICE_LIT("012345678901234567890123456789")},
-                 NOW, &(uint64_t){0}); /* 61 bytes: at 100 */
-    for (int i = 0; i < 4; i++)        /* 32 bytes each: at 161, 193, 225, 257 */
-        store_append(r.s,
-                     &(struct store_append){.ts = NOW, .subject = SLICE_LIT("a"), .data = SLICE_LIT("x")},
-                     NOW, &(uint64_t){0});
+    (void)store_append(r.s,
+                       &(struct store_append){.ts = NOW,
+                                              .subject = SLICE_LIT("a"),
+                                              .data = SLICE_LIT("012345678901234567890123456789")},
+                       NOW, &(uint64_t){0}); /* 61 bytes: at 100 */
+    for (int i = 0; i < 4; i++)              /* 32 bytes each: at 161, 193, 225, 257 */
+        (void)store_append(
+            r.s, &(struct store_append){.ts = NOW, .subject = SLICE_LIT("a"), .data = SLICE_LIT("x")}, NOW,
+            &(uint64_t){0});
     CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
     damage(&r, 1, 161, 64); /* 32 becomes 96: the place of the last one */
     CHECK(&r, 1, 2, 3, 4, 5, 6);
@@ -197,7 +197,7 @@ static void test_replay_over_a_damaged_length(void)
         CU_ASSERT_EQUAL(store_commit(other), STORE_OK);
         CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
         sim_disk_kill(r.sim);
-        store_close(other, NOW);
+        (void)store_close(other, NOW);
         down(&r);
         flip(&r, "/js/S/msgs/1.blk", 100 + 23, 2); /* 18 becomes 16 */
         sim_disk_start(r.sim);
@@ -224,7 +224,7 @@ static void test_replay_over_a_compressed_block(void)
     CU_ASSERT(st.size < 300);
     CU_ASSERT_EQUAL(disk_stat(r.disk, "/js/midge.journal.01", &st), 0);
     sim_disk_kill(r.sim);
-    store_close(other, NOW);
+    (void)store_close(other, NOW);
     down(&r);
     flip(&r, "/js/midge.journal.01", st.size - 1, 1);
     sim_disk_start(r.sim);
@@ -247,7 +247,7 @@ static void test_damage_at_the_end_of_an_older_segment(void)
         while (!exists(&r, "/js/midge.journal.02"))
             put_in_journal(&r, other, 69);
         sim_disk_kill(r.sim);
-        store_close(other, NOW);
+        (void)store_close(other, NOW);
         down(&r);
         sim_disk_start(r.sim);
         CU_ASSERT_EQUAL_FATAL(files_read(r.disk, "/js/midge.journal.01", UINT32_MAX, &segment), STORE_OK);
@@ -274,7 +274,7 @@ static void lose_the_void(struct rig *r, struct store *other)
     CU_ASSERT(st.size <= 100);
     CU_ASSERT_EQUAL(disk_stat(r->disk, "/js/midge.journal.01", &st), 0);
     sim_disk_kill(r->sim);
-    store_close(other, NOW);
+    (void)store_close(other, NOW);
     down(r);
     flip(r, "/js/midge.journal.01", st.size - 1, 1);
     sim_disk_start(r->sim);
@@ -332,7 +332,7 @@ static void test_replay_behind_a_hole(void)
         storage_poll(r.host.port);
         CU_ASSERT_FALSE(exists(&r, "/js/S/msgs/2.blk"));
         sim_disk_crash(r.sim);
-        store_close(other, NOW);
+        (void)store_close(other, NOW);
         die(&r, true);
         CU_ASSERT_TRUE(has(&r, 1) && has(&r, 3) && has(&r, 6));
         CU_ASSERT_FALSE(has(&r, 2));
@@ -410,7 +410,7 @@ static void test_replay_without_the_key(void)
         up(&r);
         struct store *other = journaled_pair(&r);
         sim_disk_crash(r.sim);
-        store_close(other, NOW);
+        (void)store_close(other, NOW);
         down(&r);
         flip(&r, "/js/S/msgs/1.key", 40, 3);
         sim_disk_start(r.sim);

@@ -205,7 +205,7 @@ static void test_background_sync(void)
         CU_ASSERT_EQUAL(r.failures, 0);
         CU_ASSERT_EQUAL(r.durable_seq, 60);
         sim_disk_crash(r.sim);
-        store_close(other, NOW);
+        (void)store_close(other, NOW);
         die(&r, true);
         for (uint64_t seq = 1; seq <= 60; seq++)
             CU_ASSERT_TRUE(has(&r, seq));

@@ -95,7 +95,7 @@ static void test_removal_keeps_its_place(void)
             drop(&r, 2, STORE_REMOVE); /* alone in its block */
             put(&r, "a");
             sim_disk_cut_at(r.sim, n);
-            store_sync_now(r.s);
+            (void)store_sync_now(r.s);
             die(&r, true);
             CU_ASSERT_TRUE(has(&r, 1));
             CU_ASSERT_TRUE(has(&r, 3));
@@ -120,7 +120,7 @@ static void test_replacement_is_replaced(void)
         put(&r, "a");
         drop(&r, 2, STORE_REMOVE_LIMIT); /* ... and the third 2 */
         sim_disk_cut_at(r.sim, n);
-        store_sync_now(r.s);
+        (void)store_sync_now(r.s);
         die(&r, true);
         store_state(r.s, &st);
         CU_ASSERT(st.last >= 1);
@@ -148,7 +148,7 @@ static void test_knowledge_of_the_last_is_replaced(void)
         drop(&r, 6, STORE_REMOVE);
         drop(&r, 7, STORE_REMOVE); /* ... which goes, too */
         sim_disk_cut_at(r.sim, n);
-        store_sync_now(r.s);
+        (void)store_sync_now(r.s);
         die(&r, true);
         store_state(r.s, &st);
         CU_ASSERT(st.last >= 5);
@@ -241,7 +241,7 @@ static void test_truncate_voids_the_journal(void)
     CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
     CU_ASSERT_TRUE(exists(&r, "/js/S/msgs/2.blk"));
     sim_disk_kill(r.sim);
-    store_close(other, NOW);
+    (void)store_close(other, NOW);
     die(&r, false);
     CHECK(&r, 1, 2, 3, 4, 5, 6, 7);
     stop(&r);
@@ -281,7 +281,7 @@ static void test_unwritten_block_keeps_the_order(void)
             put(&r, "cd");
             sim_disk_cut_at(r.sim, cut);
             if (store_purge(r.s, SLICE_LIT("c"), 0, 0, &purged) == STORE_OK)
-                store_sync_now(r.s); /* fails where the power has gone */
+                (void)store_sync_now(r.s); /* fails where the power has gone */
             die(&r, true);
             CU_ASSERT(has(&r, 1) && has(&r, 2) && has(&r, 3));
             if (has(&r, 9))
@@ -536,7 +536,7 @@ static void test_sync_after_a_failed_one(void)
         CHECK(&r, 1);
         CU_ASSERT_EQUAL(store_truncate(r.s, 1, NOW), STORE_OK);
         sim_disk_crash(r.sim);
-        store_close(other, NOW);
+        (void)store_close(other, NOW);
         die(&r, true);
         CHECK(&r, 1);
         stop(&r);
@@ -691,7 +691,7 @@ static void test_replay_waits_for_the_key(void)
         up(&r);
         struct store *other = journaled_pair(&r);
         sim_disk_crash(r.sim);
-        store_close(other, NOW);
+        (void)store_close(other, NOW);
         down(&r);
         sim_disk_start(r.sim);
         fail(&r, SIM_OP(SIM_OPEN), "/js/S/msgs/1.key", 0, 0);

@@ -125,18 +125,18 @@ static void act(const struct converging *g, struct raft_group *group)
     if (member_of(g)->handover.in.state != HANDOVER_NONE) /* The old leader still relays requests. */
         return;
     if (g->act == CONVERGE_ADD)
-        js_group_event(group, (struct raft_event){.type = RAFT_EV_ADD_PEER, .peer = g->peers[0]});
+        js_group_notify(group, (struct raft_event){.type = RAFT_EV_ADD_PEER, .peer = g->peers[0]});
     else if (g->act == CONVERGE_REMOVE)
-        js_group_event(group, (struct raft_event){.type = RAFT_EV_REMOVE_PEER, .peer = g->peers[0]});
+        js_group_notify(group, (struct raft_event){.type = RAFT_EV_REMOVE_PEER, .peer = g->peers[0]});
     else if (g->act == CONVERGE_STEP_DOWN)
         /* This fails only if this replica no longer leads. */
         (void)handover_begin(&member_of(g)->handover, g->peers[0]);
     else if (g->act == CONVERGE_HEARTBEAT)
-        js_group_event(group, (struct raft_event){.type = RAFT_EV_HEARTBEAT});
+        js_group_notify(group, (struct raft_event){.type = RAFT_EV_HEARTBEAT});
     else if (g->act == CONVERGE_EVICT || g->act == CONVERGE_REASSIGN)
-        js_group_event(group, (struct raft_event){.type = RAFT_EV_EVICT,
-                                                  .on = g->act == CONVERGE_REASSIGN,
-                                                  .peers = {.count = g->peer_count, .ids = g->peers}});
+        js_group_notify(group, (struct raft_event){.type = RAFT_EV_EVICT,
+                                                   .on = g->act == CONVERGE_REASSIGN,
+                                                   .peers = {.count = g->peer_count, .ids = g->peers}});
 }
 
 /* Fills in `view` for CONVERGE_WAIT, or else takes the step. Then returns the migration to the API loop. */

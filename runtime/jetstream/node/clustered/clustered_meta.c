@@ -299,9 +299,9 @@ static void resign(void *ctx)
     follow(c);
     if (g == NULL)
         return;
-    js_group_step_down(c->node->cluster, g, 0);
+    (void)js_group_step_down(c->node->cluster, g, 0); /* This fails only if this replica does not lead. */
     if (meta_engine_has_failed(c->table))
-        js_group_event(g, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = true});
+        js_group_notify(g, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = true});
     else if (c->log->snapshot.slot == 0)
         js_node_arm(c->node, &c->log->snapshot, RECOVER, recover, c);
 }

@@ -147,8 +147,10 @@ static void forget_stream(struct js_clustered *c, const struct meta_change *m)
 static bool replace_consumer(struct js_clustered *c, const struct meta_change *m, enum js_removal_reason why,
                              bool again)
 {
-    js_remove(c->node, &(struct js_removal){.why = why,
-                                            .name = {m->account, m->stream->config.name, m->consumer->name}});
+    /* It logs a failure. */
+    (void)js_remove(
+        c->node,
+        &(struct js_removal){.why = why, .name = {m->account, m->stream->config.name, m->consumer->name}});
     return js_clustered_want(c, m, again);
 }
 

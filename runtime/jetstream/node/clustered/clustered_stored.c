@@ -151,7 +151,8 @@ static void review_consumers(struct js_clustered *c, struct js_account *a, const
         const struct copy_evidence e = js_copy_of_stray_consumer(c, &name);
         const struct copy_verdict v = copy_judge(&e);
         if (v.reason == COPY_OBSOLETE)
-            js_remove(c->node, &(struct js_removal){.why = v.removal, .name = name});
+            /* It logs a failure. */
+            (void)js_remove(c->node, &(struct js_removal){.why = v.removal, .name = name});
     }
     stored_free_consumers(all);
 }
@@ -167,7 +168,8 @@ static bool remove_stream(struct js_clustered *c, const struct stored_copy *copy
     /* The log of its Raft group has messages too. */
     if (js_removal_deletes(why) && old != NULL && js_time_ns(old->created) == copy->created &&
         old->group.name.len > 0)
-        js_remove(c->node, &(struct js_removal){.why = why, .group = old->group.name});
+        /* It logs a failure. */
+        (void)js_remove(c->node, &(struct js_removal){.why = why, .group = old->group.name});
     return true;
 }
 
@@ -254,7 +256,8 @@ static void review_unnamed_logs(struct js_clustered *c)
     if (v.reason != COPY_OBSOLETE)
         return;
     for (size_t i = 0; i < d->unnamed.count; i++)
-        js_remove(c->node, &(struct js_removal){.why = v.removal, .group = d->unnamed.items[i].name});
+        /* It logs a failure. */
+        (void)js_remove(c->node, &(struct js_removal){.why = v.removal, .group = d->unnamed.items[i].name});
     free(d->unnamed.items);
     d->unnamed = (struct names){0};
     files_free_list(&d->groups);

@@ -124,7 +124,7 @@ static void disable_after_removal(struct js_clustered *c, bool was_current)
     c->expelled = true;
     log_wrn(c->node->options.log, "JetStream stays disabled: " JS_REJOIN_TEXT);
     if (was_current)
-        js_group_event(js_cluster_meta(c->node->cluster), (struct raft_event){.type = RAFT_EV_NETWORK});
+        js_group_notify(js_cluster_meta(c->node->cluster), (struct raft_event){.type = RAFT_EV_NETWORK});
     js_event_raise(c->node, JS_EVENT_EXCLUSION_CHANGED);
 }
 

@@ -101,7 +101,7 @@ static enum store_rc load_state_from_backup(struct hosted_stream *h, slice name,
                  : STORE_NO_MEMORY;
         consumer_state_free(&state);
     }
-    consumer_store_destroy(from);
+    (void)consumer_store_destroy(from); /* Files that stay are removed with their directory. */
     return rc;
 }
 

@@ -789,7 +789,7 @@ void hosted_consumer_prepare(struct hosted_stream *s, slice name, const struct c
         names_put(&s->consumers.prepared, slice_from(pulls, pulls.len - name.len), c);
         return;
     }
-    hosted_consumer_close(c, CONSUMER_SHUTDOWN);
+    (void)hosted_consumer_close(c, CONSUMER_SHUTDOWN); /* The storage logs a failure. */
 }
 
 void hosted_consumers_advise_deleted(const struct hosted_stream *s)
@@ -807,7 +807,8 @@ void hosted_consumers_drop_prepared(struct hosted_stream *s)
     if (all->count > 0)
         internal_sub_resume(&s->box);
     while (all->count > 0)
-        hosted_consumer_close(names_take(all, all->items[all->count - 1].name), CONSUMER_SHUTDOWN);
+        /* The storage logs a failure. */
+        (void)hosted_consumer_close(names_take(all, all->items[all->count - 1].name), CONSUMER_SHUTDOWN);
     hosted_source_resume(s);
 }
 
@@ -846,7 +847,8 @@ struct hosted_consumer *hosted_consumer_start(struct hosted_stream *s, slice nam
     }
     if (existed)
         keep_messages_of(s, name, from);
-    hosted_consumer_close(c, existed ? CONSUMER_SHUTDOWN : CONSUMER_DELETED);
+    /* The storage logs a failure. */
+    (void)hosted_consumer_close(c, existed ? CONSUMER_SHUTDOWN : CONSUMER_DELETED);
     return NULL;
 }
 

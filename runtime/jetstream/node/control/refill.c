@@ -66,8 +66,9 @@ static enum store_rc copy_end(struct js_refill *f)
 static void close_source(struct hosted_stream *h)
 {
     if (h->control->refill->from != NULL)
-        store_close(h->control->refill->from,
-                    js_shard_wall(h->shard)); /* The code that runs the restore removes the directory. */
+        (void)store_close(
+            h->control->refill->from,
+            js_shard_wall(h->shard)); /* The code that runs the restore removes the directory. */
     h->control->refill->from = NULL;
 }
 
@@ -168,7 +169,7 @@ void js_refill_end(struct hosted_stream *h)
         f->fn(f->ctx);
     close_source(h);
     if (f->to != NULL)
-        store_close(f->to, js_shard_wall(h->shard));
+        (void)store_close(f->to, js_shard_wall(h->shard)); /* Nothing in it is needed any more. */
     free(f);
     h->control->refill = NULL;
 }

@@ -33,7 +33,7 @@ static void log_line(void *ctx, int level, const char *line)
 static void free_opening(struct js_store_opening *f)
 {
     if (f->store != NULL)
-        store_close(f->store, js_shard_wall(f->shard));
+        (void)store_close(f->store, js_shard_wall(f->shard)); /* Nothing in it is needed any more. */
     if (f->host.port != NULL)
         storage_port_free(f->host.port);
     if (f->host.cache != NULL)

@@ -48,7 +48,7 @@ static void end(struct js_goal *g, enum js_goal_result result)
         (void)known_streams_remove(&n->root, g->stream->account->name, slice_str(g->stream->name),
                                    n->options.log);
     if (result == JS_GOAL_NOT_OPENED)
-        hosted_stream_close(g->stream, false);
+        (void)hosted_stream_close(g->stream, false); /* The storage logs a failure. */
     if (result == JS_GOAL_NOT_OPENED && g->creates_directory)
         remove_refused_files(g);
     if (result != JS_GOAL_INTERRUPTED)
@@ -99,7 +99,7 @@ void stream_goal_subscribe(struct js_goal *g)
 {
     JS_ASSERT_OWNER(g->shard);
     if (!subscribe(g))
-        hosted_stream_close(g->stream, false);
+        (void)hosted_stream_close(g->stream, false); /* The storage logs a failure. */
 }
 
 static void on_store(void *goal)

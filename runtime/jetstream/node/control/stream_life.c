@@ -264,8 +264,9 @@ static void begin_close(struct hosted_stream *h, bool destroy)
     while (h->consumers.replicas != NULL)
         consumer_replica_close(h->consumers.replicas, destroy);
     while (h->consumers.hosted.count > 0)
-        hosted_consumer_close(h->consumers.hosted.items[h->consumers.hosted.count - 1].value,
-                              destroy ? CONSUMER_DELETED : CONSUMER_SHUTDOWN);
+        /* The storage logs a failure. */
+        (void)hosted_consumer_close(h->consumers.hosted.items[h->consumers.hosted.count - 1].value,
+                                    destroy ? CONSUMER_DELETED : CONSUMER_SHUTDOWN);
     net_disarm(h->shard->loop, &h->timer);
     if (hosted_stream_is_open(h))
         js_quota_count(h, false);

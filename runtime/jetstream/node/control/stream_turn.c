@@ -116,7 +116,8 @@ void hosted_stream_maintain(struct hosted_stream *h, int64_t now)
         return;
     store_drop_lost(stream_store(h->engine));
     stream_forget_accepted_loss(h->engine);
-    store_maintain(stream_store(h->engine), stream_wall(h->engine, now));
+    /* The store logs a failure, and retries. */
+    (void)store_maintain(stream_store(h->engine), stream_wall(h->engine, now));
     if (h->lacks_memory) {
         h->lacks_memory = !hosted_source_update(h, now);
         hosted_stream_resubscribe(h);

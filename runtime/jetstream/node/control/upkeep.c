@@ -120,7 +120,7 @@ void js_shard_stop(struct js_shard *s)
         hosted_stream_begin_stop(h);
     while (s->streams != NULL) {
         struct hosted_stream *h = s->streams;
-        hosted_stream_close(h, false);
+        (void)hosted_stream_close(h, false); /* The storage logs a failure. */
         hosted_stream_resume(h);
         hosted_stream_release(h);
     }

@@ -28,7 +28,7 @@ static void enter(struct handover *h, enum handover_out state)
 
 static enum delivery_verdict send_to(const struct handover *h, raft_id peer, enum handover_kind kind)
 {
-    return handover_send(h, (struct handover_msg){kind, peer, h->out.term, NULL});
+    return handover_send(h, (struct handover_msg){.kind = kind, .peer = peer, .term = h->out.term});
 }
 
 /* Steps down in favour of the preferred successor. In lame duck mode it also keeps this server from being
@@ -39,7 +39,7 @@ static void step_down(struct handover *h)
     (void)js_group_step_down(h->shard->node->cluster, g,
                              h->out.peer); /* It may have lost the lead already. */
     if (atomic_load(&h->shard->node->lame_duck))
-        js_group_event(g, (struct raft_event){.type = RAFT_EV_STOP});
+        js_group_notify(g, (struct raft_event){.type = RAFT_EV_STOP});
 }
 
 /* Sends a message to the other members that can succeed. Returns their number, or 0 if one of them is not
@@ -89,6 +89,7 @@ static void finish(struct handover *h)
             h->shard->node->options.log, LOG_WRN, SLICE_LIT("handover"),
             "JetStream cluster: %zu requests have failed, because no new leader has taken them over",
             refused);
+    h->out.by_operator = false;
     enter(h, HANDOVER_STAYS);
     h->ops->changed(h->ctx);
 }
@@ -149,7 +150,7 @@ void handover_leave(struct handover *h, bool chosen)
     if (chosen && js_group_state(g).pindex == 0)
         request_handover(h, 0);
     else
-        js_group_event(g, (struct raft_event){.type = RAFT_EV_STOP});
+        js_group_notify(g, (struct raft_event){.type = RAFT_EV_STOP});
 }
 
 /* Returns whether all accepted requests are complete. It waits only for the log entries that existed when the
@@ -169,7 +170,10 @@ static bool relay(struct handover *h, size_t most)
     size_t sent = 0;
     assert(h->out.state >= HANDOVER_BACKLOG);
     for (; h->out.held.first != NULL && sent < most; sent++) {
-        const struct handover_msg m = {KIND_REQUEST, h->out.peer, h->out.term, &h->out.held.first->msg};
+        const struct handover_msg m = {.kind = KIND_REQUEST,
+                                       .peer = h->out.peer,
+                                       .term = h->out.term,
+                                       .request = &h->out.held.first->msg};
         if (handover_send(h, m) != DELIVERY_YES)
             break;
         held_drop_first(&h->out.held);
@@ -232,7 +236,7 @@ void outgoing_receive(struct handover *h, const struct handover_msg *m)
         h->out.peer = m->peer;
         enter(h, HANDOVER_BACKLOG);
     } else if (m->kind == KIND_ACCEPT) {
-        (void)handover_send(h, (struct handover_msg){KIND_END, m->peer, m->term, NULL});
+        (void)handover_send(h, (struct handover_msg){.kind = KIND_END, .peer = m->peer, .term = m->term});
     } else if (m->kind == KIND_DECLINE && current) {
         h->out.candidates -= h->out.candidates > 0;
     } else if (m->kind == KIND_LISTENING && current && h->out.state == HANDOVER_RELAYING) {

@@ -635,7 +635,8 @@ static void remove_hidden(const struct js_account *a, const char *name)
 {
     char dir[DISK_PATH_MAX];
     if (stream_dir(a, name, dir))
-        files_remove_tree(a->node->options.env->disk, dir);
+        /* What stays is unused, and only takes room. */
+        (void)files_remove_tree(a->node->options.env->disk, dir);
 }
 
 static void mark_missing(void *ctx, slice account, const char *stream)
@@ -681,7 +682,7 @@ static void remove_leftovers(const struct js_account *a)
     const struct js_node *n = a->node;
     root_clean_staging(&n->root);
     if (root_path(&n->root, dir, "%.*s/__snapshots__", LOG_SLICE(a->account->name)))
-        files_remove_tree(n->options.env->disk, dir);
+        (void)files_remove_tree(n->options.env->disk, dir); /* What stays is unused, and only takes room. */
 }
 
 /* Counts as unrecovered the streams that the journal could not create, which have no directory to list. */

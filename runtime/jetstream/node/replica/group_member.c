@@ -48,14 +48,14 @@ void group_member_init(struct group_member *m, struct hosted_stream *h, const st
 static void update_observer(const struct group_member *m)
 {
     bool on = m->barred || m->gave_up || m->awaits_copy;
-    js_group_event(m->group, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = on});
+    js_group_notify(m->group, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = on});
 }
 
 static void update_assignment(const struct group_member *m)
 {
     struct raft_assignment a = m->assignment;
     a.lost_copy = m->awaits_copy;
-    js_group_event(m->group, (struct raft_event){.type = RAFT_EV_ASSIGNMENT, .assignment = &a});
+    js_group_notify(m->group, (struct raft_event){.type = RAFT_EV_ASSIGNMENT, .assignment = &a});
 }
 
 static void set_awaits_copy(struct group_member *m, bool on)
@@ -127,7 +127,7 @@ void group_member_follow_replica_ack(struct group_member *m, bool always_synced)
     if (on == m->commits_written)
         return;
     m->commits_written = on;
-    js_group_event(m->group, (struct raft_event){.type = RAFT_EV_COMMIT_WRITTEN, .on = on});
+    js_group_notify(m->group, (struct raft_event){.type = RAFT_EV_COMMIT_WRITTEN, .on = on});
 }
 
 int group_member_join(struct group_member *m, const struct raft_upper *upper)
@@ -162,7 +162,7 @@ bool group_member_stays(struct group_member *m, const struct replica_config *wan
     if (wanted->assignment.may_begin_again)
         end_wait_for_copy(m);
     if (!wanted->group.learner && m->group != NULL)
-        js_group_event(m->group, (struct raft_event){.type = RAFT_EV_LEARNER});
+        js_group_notify(m->group, (struct raft_event){.type = RAFT_EV_LEARNER});
     m->assigned = sum_of(wanted->group.peers, wanted->group.peer_count);
     group_member_check_peers(m);
     return true;
@@ -278,7 +278,8 @@ void group_member_applied(void *ctx, uint64_t processed, uint64_t applied)
 void group_member_step_down(void *ctx)
 {
     const struct group_member *m = ctx;
-    js_group_step_down(m->node->cluster, m->group, 0);
+    /* This fails only if this replica does not lead. */
+    (void)js_group_step_down(m->node->cluster, m->group, 0);
 }
 
 /* ---- permission to lead ---- */

@@ -153,8 +153,8 @@ static void on_pause(void *ctx, bool on)
 {
     if (on && js_group_state(((struct group_member *)ctx)->group).role == RAFT_LEADER)
         group_member_step_down(ctx);
-    js_group_event(((struct group_member *)ctx)->group,
-                   (struct raft_event){.type = on ? RAFT_EV_PAUSE : RAFT_EV_RESUME});
+    js_group_notify(((struct group_member *)ctx)->group,
+                    (struct raft_event){.type = on ? RAFT_EV_PAUSE : RAFT_EV_RESUME});
 }
 
 static void on_wake(void *ctx)

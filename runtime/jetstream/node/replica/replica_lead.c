@@ -51,7 +51,8 @@ bool replica_follow_founder(struct replica *r)
          replica_awaits_founder(r) && raft_peer_at(raft_node_raft(raft_group_node(r->member.group)), i, &p);
          i++) {
         if (p.id == r->founder && p.current)
-            js_group_step_down(r->member.node->cluster, r->member.group, r->founder);
+            /* This fails only if this replica does not lead. */
+            (void)js_group_step_down(r->member.node->cluster, r->member.group, r->founder);
     }
     return replica_awaits_founder(r);
 }

@@ -69,7 +69,8 @@ static void on_step_down(void *ctx)
     const struct replica_repair *r = ctx;
     const struct raft_status s = js_group_state(r->reads->member->group);
     if (s.role == RAFT_LEADER && s.peers.count > 1)
-        js_group_step_down(cluster_of(r), r->reads->member->group, 0);
+        /* This fails only if this replica does not lead. */
+        (void)js_group_step_down(cluster_of(r), r->reads->member->group, 0);
 }
 
 static void on_restored(void *ctx)

@@ -120,7 +120,6 @@ void replica_rest_advise(struct replica *r, const struct internal_msg *l)
 void replica_rest_receive(struct replica *r, const struct internal_msg *l)
 {
     struct replica_rest *rest = &r->rest;
-    /* An earlier release replies with a read index. */
     if (r->member.group == NULL || l->data.len != 1 || l->data.ptr[0] > REST_SPARE)
         return;
     rest->advice = (enum rest_advice)l->data.ptr[0];
@@ -224,7 +223,7 @@ int64_t replica_rest_turn(struct replica *r, int64_t now)
     rest->rests = now < rest->rests_until && js_group_state(r->member.group).role == RAFT_FOLLOWER;
     /* The event is repeated in each turn, because a log that was reopened has forgotten it. */
     if (rest->rests || rested)
-        js_group_event(r->member.group, (struct raft_event){.type = RAFT_EV_RESOURCES, .on = rest->rests});
+        js_group_notify(r->member.group, (struct raft_event){.type = RAFT_EV_RESOURCES, .on = rest->rests});
     if (rest->rests != rested)
         log_change(r);
     stream_group_postpone_fetch(r->engine, !may_fetch(rest, now), now);

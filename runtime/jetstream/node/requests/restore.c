@@ -188,8 +188,9 @@ static void remove_temporary_files(void *ctx)
 {
     struct js_restore *r = ctx;
     close_unpacker(&r->unpacker);
-    if (r->unpacker.host.disk != NULL) /* It is NULL if `prepare` has failed. */
-        files_remove_tree(r->unpacker.host.disk, r->unpacker.root);
+    /* The disk is NULL if `prepare` has failed. The next start removes what stays. */
+    if (r->unpacker.host.disk != NULL)
+        (void)files_remove_tree(r->unpacker.host.disk, r->unpacker.root);
 }
 
 /* [job] Returns whether the account and the server have room for a stream of `bytes`. */
@@ -321,6 +322,16 @@ const char *js_restore_dir(const struct js_restore *r)
     return r->unpacker.place;
 }
 
+/* Removes the files of a failed restore that are already in the stream's directory. */
+static void remove_from_place(const struct js_restore *r)
+{
+    const enum store_rc rc = files_remove_tree(r->unpacker.host.disk, r->unpacker.place);
+    if (rc != STORE_OK)
+        log_err(r->node->options.log,
+                "The files of a failed restore stay in %s, and the next start may load them: %s",
+                r->unpacker.place, store_rc_text(rc));
+}
+
 void js_restore_opened(struct js_restore *r, const struct js_task_result *answer,
                        const struct found_consumer *consumers)
 {
@@ -329,7 +340,7 @@ void js_restore_opened(struct js_restore *r, const struct js_task_result *answer
     r->silent |= answer->elsewhere;
     if (answer->failure != NULL) {
         r->failure = *answer->failure;
-        files_remove_tree(r->unpacker.host.disk, r->unpacker.place);
+        remove_from_place(r);
     } else {
         report(r, JS_RESTORE_OPENED, consumers, &r->failure);
     }
@@ -448,7 +459,7 @@ static void job_done(void *ctx)
     note_failure(r);
     if (r->over) {
         if (r->finish && r->unpacker.rc == STORE_OK) /* the job has moved the stream into its place */
-            files_remove_tree(r->unpacker.host.disk, r->unpacker.place);
+            remove_from_place(r);
         end(r, SLICE_EMPTY);
         return;
     }

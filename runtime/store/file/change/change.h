@@ -65,7 +65,7 @@ enum store_rc fs_drop_if_useless(struct file_store *, struct block *);
 enum store_rc fs_drop_empty_last(struct file_store *);
 enum store_rc fs_forget_subjects(struct file_store *, struct block *);
 /* Recomputes first and first_ts after the front changed. */
-enum store_rc fs_update_first(struct file_store *);
+void fs_update_first(struct file_store *);
 void fs_report(struct file_store *, int64_t msgs, int64_t bytes, uint64_t seq, slice subject);
 
 /* ---- limits.c ---- */

@@ -22,7 +22,7 @@ void fs_report(struct file_store *fs, int64_t msgs, int64_t bytes, uint64_t seq,
         fs->hooks.changed(fs->hooks.ctx, msgs, bytes, seq, subject);
 }
 
-enum store_rc fs_update_first(struct file_store *fs)
+void fs_update_first(struct file_store *fs)
 {
     for (size_t i = 0; i < fs->block_count; i++) {
         const struct block *b = fs->blocks[i];
@@ -30,11 +30,10 @@ enum store_rc fs_update_first(struct file_store *fs)
             continue;
         fs->first = b->first;
         fs->first_ts = b->first_ts;
-        return STORE_OK;
+        return;
     }
     fs->first = fs->last + 1;
     fs->first_ts = 0;
-    return STORE_OK;
 }
 
 /* The key goes behind its block: without it the block could not be read. */

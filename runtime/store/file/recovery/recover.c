@@ -138,7 +138,7 @@ static enum store_rc tidy_folder(struct file_store *fs, const struct files_list 
             rc = inherited_load(fs);
         gone &= !is_list && strcmp(l->names[i], INVENTORY_WITNESS) != 0;
         if (gone && !l->is_dir[i] && files_path(path, fs->msgs, l->names[i]))
-            disk_unlink(fs->host.disk, path); /* if it stays it is in nobody's way */
+            (void)disk_unlink(fs->host.disk, path); /* if it stays it is in nobody's way */
     }
     return rc;
 }
@@ -171,7 +171,7 @@ static void drop_orphan_keys(struct file_store *fs, const struct block_numbers *
         uint32_t n = l.is_dir[i] ? 0 : fs_block_number(l.names[i], ".key");
         char path[DISK_PATH_MAX];
         if (n != 0 && !block_numbers_have(blocks, n) && files_path(path, fs->msgs, l.names[i]))
-            disk_unlink(fs->host.disk, path); /* if it stays it is in nobody's way */
+            (void)disk_unlink(fs->host.disk, path); /* if it stays it is in nobody's way */
     }
     files_free_list(&l);
 }
@@ -435,7 +435,7 @@ enum store_rc fs_recover_again(struct file_store *fs)
     bool was_failed = fs->failed != STORE_OK;
     fs->quiet = true;
     if (fs_is_busy(fs))
-        fs_wait_idle(fs);
+        (void)fs_wait_idle(fs); /* Only the end of the jobs matters here. */
     enum store_rc rc = was_failed && fs->loaded ? cut_tails(fs) : load_from_files(fs);
     fs->failed = STORE_OK;
     fs->listed_through = 0;

@@ -173,7 +173,7 @@ void fs_roll_back_and_reload(struct file_store *fs, enum store_rc rc)
     fs->failed = rc;
     fs->loaded = false;
     note_cuts(fs);
-    fs_reload(fs); /* on failure the store stays failed, and the next append tries again */
+    (void)fs_reload(fs); /* on failure the store stays failed, and the next append tries again */
 }
 
 void fs_undo(struct file_store *fs, enum store_rc rc)
@@ -704,11 +704,11 @@ void fs_limit_backlog(struct file_store *fs)
     const struct block *b = last_block(fs), *first = first_dirty(fs);
     if (!fs->commit.out && first != NULL && (first != b || b->raw - b->handed >= RELIEVE_AT)) {
         fs->counted = fs->written; /* No client waits for a replica's store. */
-        fs_commit(&fs->base);
+        (void)fs_commit(&fs->base);
     }
     while (fs->backlog >= BACKLOG_MAX && fs->failed == STORE_OK) {
         BLOCKING_EXEMPT(SYNC_FOR_BACKLOG);
-        fs_commit(&fs->base);
+        (void)fs_commit(&fs->base); /* A failure sets fs->failed. */
         if (fs->backlog >= BACKLOG_MAX && fs_wait_idle(fs) != STORE_OK)
             break;
     }

@@ -104,7 +104,7 @@ static enum store_rc read_ttls(struct file_store *fs, uint64_t *stamp)
             if (present) {
                 fs_log(fs, 2, "Error loading TTL state: %s",
                        f == SIDE_VERSION ? "thw: encoded version not known" : "short buffer");
-                disk_unlink(fs->host.disk, path);
+                (void)disk_unlink(fs->host.disk, path); /* A file that stays is unused. */
             }
         }
     }

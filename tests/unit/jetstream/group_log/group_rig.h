@@ -309,7 +309,7 @@ static inline void choose(struct world *w, int leader, uint64_t term)
 static inline void inject(struct world *w, const struct byte_buf *b)
 {
     const struct raft_entry e = {RAFT_NORMAL, buf_view(b)};
-    propose(&w->replicas[0], 1, &e, 1);
+    (void)propose(&w->replicas[0], 1, &e, 1);
     commit(w);
 }
 

@@ -94,7 +94,7 @@ static void with_gaps(struct stream_rig *r)
         rig_publish(r, "s.b", NULL, "m");
     bool removed;
     for (uint64_t seq = 2; seq < 6; seq += seq == 2 ? 2 : 1)
-        store_remove(stream_store(r->stream), seq, STORE_REMOVE, &removed);
+        (void)store_remove(stream_store(r->stream), seq, STORE_REMOVE, &removed);
 }
 
 #define MESSAGE(seq, ts)                        \
@@ -228,7 +228,7 @@ static void test_ids_of_removed_messages(void)
     for (unsigned i = 1; i <= COUNT; i++) {
         snprintf(hdr, sizeof hdr, "Nats-Msg-Id: %u\r\n", i);
         rig_publish(&from, "s.a", hdr, "");
-        store_remove(stream_store(from.stream), i, STORE_REMOVE, &removed);
+        (void)store_remove(stream_store(from.stream), i, STORE_REMOVE, &removed);
     }
     p.fetch = &fetch;
     ledger_init(&total, 64 << 20);

@@ -198,7 +198,7 @@ static void stop(struct world *w)
     }
     for (int k = 0; k < REPLICAS; k++) {
         consumer_group_free(w->replicas[k].group);
-        consumer_store_close(w->replicas[k].state, w->rig.now);
+        (void)consumer_store_close(w->replicas[k].state, w->rig.now);
         buf_free(&w->replicas[k].snapshot);
     }
     for (size_t i = 0; i < LOG_MAX; i++)
@@ -320,7 +320,7 @@ static void test_snapshot(void)
     slice text = buf_view(&w.replicas[1].snapshot);
     CU_ASSERT_FATAL(text.len > 2 && text.ptr[0] == 22 && text.ptr[1] == 2);
     consumer_group_free(w.replicas[2].group);
-    consumer_store_close(w.replicas[2].state, w.rig.now);
+    (void)consumer_store_close(w.replicas[2].state, w.rig.now);
     open_replica(&w.replicas[2]);
     consumer_group_state(w.replicas[2].group, w.index, buf_view(&w.replicas[1].snapshot));
     turns(&w);

@@ -303,7 +303,7 @@ static inline void rig_down(struct stream_rig *r)
     buf_free(&r->schedules);
     stream_history_close(r->stream);
     stream_checkpoint_write(r->stream, CHECKPOINT_SCHEDULES, r->now, &r->schedules);
-    store_close(stream_end(r->stream), r->now);
+    (void)store_close(stream_end(r->stream), r->now);
     stream_free(r->stream);
     if (r->storage == NULL)
         return;

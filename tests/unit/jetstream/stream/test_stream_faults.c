@@ -270,7 +270,7 @@ static void down(struct world *w)
     if (w->stream != NULL)
         (void)stream_end(w->stream);
     if (w->store != NULL)
-        store_close(w->store, w->now);
+        (void)store_close(w->store, w->now);
     if (w->stream != NULL)
         stream_free(w->stream);
     if (w->storage == NULL)

@@ -17,7 +17,7 @@ static struct store_state state_of(const struct stream_rig *r)
 static uint64_t fired(const struct stream_rig *r)
 {
     struct store_subject_state st = {0};
-    store_subject_state(stream_store(r->stream), SLICE_LIT("s.out"), &st);
+    (void)store_subject_state(stream_store(r->stream), SLICE_LIT("s.out"), &st);
     return st.msgs;
 }
 
