@@ -4,6 +4,7 @@
 #include "jetstream/consumer/problems.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/group_log/consumer_group.h"
+#include "jetstream/node/consumers/beside_leader.h"
 #include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/stream/consumer_registry.h"
 
@@ -91,7 +92,7 @@ static bool on_lead(void *ctx, struct consumer_store *state)
     else if (c != NULL && handover_holds(&r->member.handover))
         hosted_consumer_retire(r->retired = c);
     else if (c != NULL)
-        hosted_consumer_close(c, r->end);
+        (void)hosted_consumer_close(c, r->end); /* The storage logs a failure. */
     return true;
 }
 
@@ -109,14 +110,14 @@ static bool may_lead(void *ctx)
 void consumer_replica_stop_listening(struct consumer_replica *r)
 {
     if (r->retired != NULL)
-        hosted_consumer_close(r->retired, CONSUMER_LEADER_LOST);
+        (void)hosted_consumer_close(r->retired, CONSUMER_LEADER_LOST); /* The storage logs a failure. */
     r->retired = NULL;
 }
 
 static void close_suspended(struct consumer_replica *r)
 {
     if (r->suspended != NULL)
-        hosted_consumer_close(r->suspended, CONSUMER_LEADER_LOST);
+        (void)hosted_consumer_close(r->suspended, CONSUMER_LEADER_LOST); /* The storage logs a failure. */
     r->suspended = NULL;
 }
 
@@ -195,8 +196,8 @@ static void configure_receipts(struct consumer_replica *r)
 {
     r->always_synced = consumer_settings_of(&r->config).dead_letter.len > 0 || consumer_is_copier(&r->config);
     group_member_follow_replica_ack(&r->member, r->always_synced);
-    js_group_event(r->member.group,
-                   (struct raft_event){.type = RAFT_EV_RECEIPTS, .on = delivers_before_fsync(r)});
+    js_group_notify(r->member.group,
+                    (struct raft_event){.type = RAFT_EV_RECEIPTS, .on = delivers_before_fsync(r)});
 }
 
 bool consumer_replica_is_moving_ephemeral(const struct consumer_replica *r)
@@ -281,6 +282,7 @@ static void run_turn(struct net_task *task, struct net_loop *l)
         js_shard_arm(r->shard, &r->timer,
                      waits ? js_shard_now(r->shard) + CONFIG_POLL : consumer_group_deadline(r->engine),
                      consumer_replica_wake, r);
+        beside_leader_turn(r);
         handover_wake(&r->member.handover);
         if (r->shard->checked)
             check_role(r);

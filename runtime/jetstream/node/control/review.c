@@ -1,18 +1,18 @@
 /* Goes through a shard's Raft groups while this server cannot serve (raft_groups/fitness.h) or balances its
  * leaders (raft_groups/balance.h), and begins the handovers that those ask for. */
-#include "jetstream/node/consumers/consumer_replica.h"
+#include "jetstream/node/consumers/beside_leader.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/raft_groups/balance.h"
 
 /* Returns whether balancing may move this member's leadership. A consumer with a pinned client stays, because
- * the client would lose its pin. */
+ * the client would lose its pin. So does a busy one beside its stream's leader, which would move back. */
 static bool may_move(const struct group_member *m)
 {
     if (handover_is_active(&m->handover) || !m->handover.ops->serves(m->handover.ctx))
         return false;
     const struct hosted_consumer *c =
         m->consumer != NULL ? hosted_consumer_find(m->stream, slice_str(m->consumer)) : NULL;
-    return c == NULL || !consumer_has_pinned_client(c->engine);
+    return c == NULL || !(consumer_has_pinned_client(c->engine) || beside_leader_is_settled(c->replica));
 }
 
 static void review(struct group_member *m, const struct js_lag *lag, uint32_t leads[JS_LEAD_KINDS])

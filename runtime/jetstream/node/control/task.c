@@ -235,6 +235,7 @@ static void delete_message(struct js_waiter *w)
 static bool hand_over(struct group_member *m, raft_id preferred)
 {
     bool is_unfit = preferred != 0 && group_member_is_catching_up(m, preferred);
+    m->handover.out.by_operator = js_group_state(m->group).role == RAFT_LEADER;
     return handover_begin(&m->handover, is_unfit ? 0 : preferred);
 }
 

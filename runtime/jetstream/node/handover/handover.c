@@ -37,6 +37,8 @@ enum delivery_verdict handover_send(const struct handover *h, struct handover_ms
     buf_u8(&b, (uint8_t)m.kind);
     buf_bytes(&b, peer, sizeof(raft_id));
     buf_uv(&b, m.term);
+    if (m.kind == KIND_OFFER && h->out.by_operator)
+        buf_u8(&b, 1);
     if (m.request != NULL) {
         buf_u8(&b, (uint8_t)m.request->tag);
         put_text(&b, m.request->subject);
@@ -71,6 +73,7 @@ bool handover_receive(struct handover *h, const struct internal_msg *l)
     struct handover_msg m = {.kind = (enum handover_kind)take_u8(&r), .request = &request};
     slice sender = take_bytes(&r, sizeof(raft_id));
     m.term = take_uv(&r);
+    m.by_operator = m.kind == KIND_OFFER && reader_left(&r) > 0 && take_u8(&r) == 1;
     if (m.kind == KIND_REQUEST) {
         request.tag = take_u8(&r);
         request.subject = take_text(&r);

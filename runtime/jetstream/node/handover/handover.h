@@ -84,6 +84,8 @@ struct handover {
     /* The consumer's name, or empty. A consumer uses the channel of its stream. */
     slice name;
 
+    /* The term in which this member leads because an operator has requested a step-down, or 0. */
+    uint64_t placed_term;
     struct net_timer timer;
     struct {
         enum handover_out state;
@@ -92,6 +94,7 @@ struct handover {
         /* The last log index when the host was first drained, or 0 if it has not been drained yet. */
         uint64_t index;
         raft_id peer;        /* the preferred successor, and after ACCEPT the real one */
+        bool by_operator;    /* The host sets it before handover_begin, for a requested step-down. */
         unsigned candidates; /* The number of members that have not declined the offer. */
         struct held_queue held;
         struct held_budget budget;
@@ -105,6 +108,7 @@ struct handover {
         int64_t shared_until, overlap_until;
         uint64_t term;
         raft_id peer;
+        bool by_operator;
         bool has_go; /* in HANDOVER_ACCEPTED */
         struct held_queue relayed, own;
         struct held_budget relayed_budget, own_budget;

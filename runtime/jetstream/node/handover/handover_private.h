@@ -30,6 +30,7 @@ struct handover_msg {
     raft_id peer;  /* the sender of a received message, or the receiver */
     uint64_t term; /* The Raft term of the old leader. */
     const struct internal_msg *request;
+    bool by_operator; /* of a received offer */
 };
 
 static inline int64_t handover_now(const struct handover *h)

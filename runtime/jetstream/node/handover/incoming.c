@@ -283,7 +283,9 @@ static void enter(struct handover *h, enum handover_in state)
 /* Sends a message to the old leader and enters a state, or gives up if that leader has gone. */
 static void reply(struct handover *h, enum handover_kind kind, enum handover_in state)
 {
-    bool sent = handover_send(h, (struct handover_msg){kind, h->in.peer, h->in.term, NULL}) == DELIVERY_YES;
+    bool sent =
+        handover_send(h, (struct handover_msg){.kind = kind, .peer = h->in.peer, .term = h->in.term}) ==
+        DELIVERY_YES;
     enter(h, sent ? state : HANDOVER_NONE);
 }
 
@@ -294,6 +296,7 @@ bool incoming_receive(struct handover *h, const struct handover_msg *m)
             env_random(h->shard->loop->env, &h->in.twins.seed, sizeof h->in.twins.seed);
         h->in.peer = m->peer;
         h->in.term = m->term;
+        h->in.by_operator = m->by_operator;
         enter(h, HANDOVER_OFFERED);
     }
     if (h->in.state == HANDOVER_NONE || m->peer != h->in.peer || m->term != h->in.term)
@@ -314,6 +317,8 @@ void incoming_turn(struct handover *h, const struct raft_status *s)
 {
     bool overdue = handover_now(h) >= h->in.deadline, elected = s->role == RAFT_LEADER;
     bool other_leads = !elected && s->term > h->in.term && s->leader != 0;
+    if (h->in.state == HANDOVER_OFFERED && h->in.by_operator && elected)
+        h->placed_term = s->term;
     if (h->in.state != HANDOVER_NONE && (overdue || other_leads))
         enter(h, HANDOVER_NONE);
     else if (h->in.state == HANDOVER_OFFERED && s->leading)

@@ -1,0 +1,24 @@
+/* beside_leader.h: moves the leadership of a busy consumer to the server that leads its stream. The consumer
+ * then reads each message as soon as it is committed, which saves a hop for each job.
+ *
+ * The consumer's leader checks after every BESIDE_DELIVERIES deliveries, so the rule needs no timer, and it
+ * covers a creation, a failover and a move of the stream. At most BESIDE_MAX busy consumers of a stream
+ * gather on one server. A leader stays if an operator's step-down has elected it, if it has a pinned client,
+ * or if a member is away or is a Go server.
+ *
+ * Owner thread: the stream's loop.
+ *
+ * Tests: test_beside_leader */
+#ifndef JETSTREAM_NODE_BESIDE_LEADER_H
+#define JETSTREAM_NODE_BESIDE_LEADER_H
+
+#include "jetstream/node/consumers/consumer_replica.h"
+
+enum { BESIDE_DELIVERIES = 256, BESIDE_MAX = 4 };
+
+/* Begins a handover if one is due. Call it after each turn of the replica. */
+void beside_leader_turn(struct consumer_replica *);
+/* Returns whether the consumer has delivered lately, and is led by the server that leads its stream. */
+bool beside_leader_is_settled(const struct consumer_replica *);
+
+#endif
