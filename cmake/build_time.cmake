@@ -21,7 +21,7 @@ set(MIDGE_COLD_SOURCES
     "runtime/jetstream/node/(backup|clustered|recovery)/"
     "runtime/jetstream/raft_groups/(cluster_id|meta_group|volumes)\\.c"
     "runtime/jetstream/source/(handover|request|verify)\\.c"
-    "runtime/mqtt/.*/(convert|login|migrate|reaper|restore|takeover|will)"
+    "runtime/mqtt/.*/(convert|layout|login|reaper|restore|takeover|will)"
     "runtime/net/tls_(context|error|name|staple|verify)\\.c"
     "runtime/store/backup_"
     "runtime/store/file/.*/(inventory_check|loss_record|repair)"

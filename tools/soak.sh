@@ -19,7 +19,7 @@ cd "$(dirname "$0")/.." || exit
 all_parts="tests platforms upgrade matrix jitter power simulations faults fuzzers"
 minutes=${1:-60} parts=" ${SOAK_PARTS:-$all_parts} "
 first_seed=${SOAK_SEED:-$((1000000 + (RANDOM << 15 | RANDOM)))}
-earlier_commit=f66b2f1d # 0.6.0, the release from which a rolling upgrade is promised
+earlier_commit=5d63337d # 0.7.0, the release from which a rolling upgrade is promised
 build=build/release out=build/soak passed=0 failed=0
 [[ $minutes =~ ^[1-9][0-9]*$ ]] || { echo "usage: ./build.sh soak [MINUTES]" >&2 && exit 2; }
 for part in $parts; do

@@ -47,19 +47,14 @@ static const struct opt_key keys[] = {
         "How permissions apply to the subjects and origins of a stream. With `true` its subjects need the "
         "subscribe permission, also for administrators. With `false` the server only "
         "[reports](security.md#rehearse-a-move) what it would refuse."),
-    OPT_RETIRED("refuse_empty_lists"),
     SWITCH(require_callout_permissions,
            "Refuse a user of the configured auth callout whose JWT has no permissions."),
-    OPT_RETIRED("hide_bearer_jwts"),
-    OPT_RETIRED("confine_leaf_mqtt"),
     SWITCH(match_websocket_tls, "Refuse leaf nodes and MQTT clients on a WebSocket port that asks less of "
                                 "their certificates than their own port, even if they have a password."),
     OPT_KEY("guard_websocket", OPT_FIELD(OPT_BOOL, guard_websocket), OPT_DEFAULT(true),
             OPT_RESTART("hardening.guard_websocket"),
             "If MQTT clients need a login, refuse NATS clients and leaf nodes that would need none on the "
             "WebSocket port. `false` allows an anonymous dashboard beside devices with passwords."),
-    OPT_RETIRED("map_wills"),
-    OPT_RETIRED("charge_wills"),
     SWITCH(discard_unchecked_wills,
            "Also discard the stored will of a leaf node's own user, whom this server cannot check."),
     SWITCH(limit_consumers,

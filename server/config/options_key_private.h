@@ -74,14 +74,6 @@ struct opt_key {
         .names = (names_), value_, default_, reload_, .doc = (doc_) \
     }
 
-/* The row of a switch whose behaviour is now the only one. A file may still set it, and `false` gets a
- * warning. The configuration reference leaves it out. */
-#define OPT_RETIRED(name)                                                        \
-    {                                                                            \
-        .names = (name), .set = opt_read_retired, .reload = OPT_RELOAD_AS_PARENT \
-    }
-bool opt_read_retired(struct opt_reader *r, void *into, const struct cfg_entry *e);
-
 /* The `value_` argument of OPT_KEY. A field is a member of OPT_OWNER, which the file defines above its
  * table. */
 #define OPT_FIELD(kind_, member)         .kind = (kind_), .offset = offsetof(OPT_OWNER, member)

@@ -153,7 +153,6 @@ static const struct opt_key keys[] = {
     OPT_KEY("confirmed_subjects", OPT_SET("list", set_confirmed_subjects), OPT_NONE, OPT_LIVE,
             "midge only. Messages of QoS 1 and 2 on these subjects are acknowledged only after a stream has "
             "stored them, also one of another domain or account."),
-    OPT_RETIRED("confirm_captured"),
     OPT_KEY("session_expiry", OPT_FIELD_SET(OPT_DURATION, session_expiry_ns, set_session_expiry),
             OPT_UNSET("never"), OPT_LIVE,
             "midge only. Time without a connection after which any session ends."),

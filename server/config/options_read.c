@@ -297,18 +297,6 @@ static bool read_duration(struct opt_reader *r, const struct opt_key *key, const
     return name.len > 0 && opt_duration(r, v, (const char *)name.ptr, ns);
 }
 
-bool opt_read_retired(struct opt_reader *r, void *into, const struct cfg_entry *e)
-{
-    bool on;
-    (void)into;
-    if (!opt_bool(r, e->value, &on))
-        return false;
-    if (!on)
-        opt_warning(r, e->value, "%.*s: false has no effect, because this behaviour is always on",
-                    OPT_S(e->key));
-    return true;
-}
-
 static bool set_key(struct opt_reader *r, const struct opt_key *key, void *into, const struct cfg_entry *e)
 {
     void *member = (char *)into + key->offset;

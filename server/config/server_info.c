@@ -27,14 +27,11 @@ void server_info_write(struct server_info *s, struct codec_json_writer *w)
     options_put_labels(o, w);
     codec_json_put_bool(w, "jetstream", jetstream);
     bool has_peers = cluster.cluster.len > 0 || o->leafnodes.remote_count > 0;
-    uint64_t flags = jetstream ? WITH_JETSTREAM | (has_peers ? JS_PEER_JETSTREAM_FEATURES : 0) : 0;
+    uint64_t flags = jetstream ? WITH_JETSTREAM : 0;
     flags |= jetstream && o->jetstream.tier.given ? JS_PEER_TIER : 0;
     flags |= jetstream && has_peers && atomic_load(&s->host->lame_duck) ? JS_PEER_LAME_DUCK : 0;
     flags |= has_peers && o->http_password.len > 0 ? JS_PEER_HTTP_PASSWORD : 0;
-    codec_json_put_uint(
-        w, "flags",
-        flags |
-            (has_peers ? JS_PEER_MIDGE | JS_PEER_FEATURES | JS_PEER_REPORTS_ERASES | JS_PEER_BACKOFF : 0));
+    codec_json_put_uint(w, "flags", flags | (has_peers ? JS_PEER_MIDGE : 0));
     codec_json_put_uint(w, "seq", atomic_fetch_add(&s->seq, 1) + 1);
     codec_json_put_string(w, "time", time_text(env_wall_ns(s->host->env), time));
     codec_json_object_end(w);

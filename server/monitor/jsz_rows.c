@@ -35,7 +35,6 @@ ROW_TABLE(consumer_config, ROW_STRING(consumer_config_row, description, "descrip
 
 ROW_TABLE(consumer, ROW_STRING(consumer_row, name, "name"), ROW_STRING(consumer_row, created, "created"),
           ROW_RAW(consumer_row, config, "config"), ROW_FLAG(consumer_row, paused, "paused"),
-          ROW_STRING(consumer_row, problem, "midge_problem"),
           ROW_OBJECT(consumer_row, ordering, "midge_ordering", ordering_table),
           ROW_OBJECT(consumer_row, dead_letter, "midge_dead_letter", dead_letter_table),
           ROW_OBJECT(consumer_row, delivered, "delivered", position_table),

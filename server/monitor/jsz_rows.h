@@ -59,8 +59,8 @@ struct consumer_row {
     slice description; /* Only /metrics sets it. */
     slice labels;      /* /metrics keeps the text of the row's labels here. */
     slice name, created;
-    slice problem; /* Why no client receives the consumer's messages. Usually empty. */
-    slice config;  /* JSON; empty if it was not requested */
+    bool is_unread; /* It is known only for a consumer of this server. */
+    slice config;   /* JSON; empty if it was not requested */
     struct ordering_row ordering;
     struct dead_letter_row dead_letter;
     struct position_row delivered, floor;

@@ -495,7 +495,7 @@ static void put_consumer_features(struct writer *w)
                 const double values[COUNT(all)] = {
                     worst_lag(&c->group), o->active_keys,    o->blocked_keys, o->waiting, o->full,
                     d->pending,           d->stored,         d->failures,     d->evicted, d->error.len > 0,
-                    c->problem.len > 0,   c->oldest_waiting, c->missed};
+                    c->is_unread,         c->oldest_waiting, c->missed};
                 if (!has[all[m].feature] || !leads(w, &c->group))
                     continue;
                 begin_consumer_sample(w, &all[m].metric, &w->rows.streams[i], c);

@@ -165,7 +165,7 @@ static bool fill_consumer(const struct jsz *z, const struct copied_consumer *c, 
         return false;
     row->name = c->name;
     row->description = c->description;
-    row->problem = f->problem != NULL ? slice_str(f->problem) : SLICE_EMPTY;
+    row->is_unread = f->is_unread;
     row->group.leader = c->leader;
     row->delivered = position_row_of(f->delivered, f->last_delivery, z->now);
     row->floor = position_row_of(f->floor, f->last_ack, z->now);

@@ -497,8 +497,6 @@ static void infer_consumer_problems(struct survey *s, const struct survey_item *
     if (!c->paused && c->pending > 0 && c->ack_pending >= item->numbers[SURVEY_MAX_ACK_PENDING] &&
         has_stopped_acking(c, ack_wait_ns))
         add_problem(s, item, PROBLEM_CONSUMER_STALLED, SLICE_EMPTY);
-    if (c->problem.len > 0)
-        add_problem(s, item, PROBLEM_CONSUMER_UNREAD, SLICE_EMPTY);
     if (c->ordering.full)
         add_problem(s, item, PROBLEM_LOOK_AHEAD_FULL, SLICE_EMPTY);
     if (c->dead_letter.error.len > 0)

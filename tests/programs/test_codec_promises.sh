@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
-# test_codec_promises.sh BUILD: the codec library keeps the ABI of its SONAME, and the examples of release 0.6.0 and the
+# test_codec_promises.sh BUILD: the codec library keeps the ABI of its SONAME, and the examples of release 0.7.0 and the
 # programs of its guide build unchanged. Those come from the git history.
 cd "$(dirname "$0")/../.." || exit
 . tests/programs/check.sh
 . tests/programs/consumer.sh
-release=9a8e9bc0
+release=5d63337d
 needs gcc abidiff ragel re2c
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 [ "$(uname -m)" != x86_64 ] || check 'the library keeps its stored ABI' quietly tools/abi.sh check
 
 if ! git cat-file -e "$release^{commit}" 2>/dev/null; then
-    echo 'SKIP the programs of 0.6.0: the git history lacks that release'
+    echo 'SKIP the programs of 0.7.0: the git history lacks that release'
     [ $((passed + failed)) -gt 0 ] || exit 77
     finish
 fi

@@ -354,14 +354,14 @@ static struct consumer_assignment consumer_assignment_for(const struct meta_requ
                                         .has_group = true};
 }
 
-/* Returns whether a consumer may get midge.backoff. An older member would ignore it, and as meta leader would
- * refuse each update of the consumer. A member that has not reported since this server's start is assumed to
+/* Returns whether a consumer may get midge.backoff. A Go server would ignore it.
+ * A member that has not reported since this server's start is assumed to
  * know it, so that an outage does not prevent new consumers. */
 static bool all_know_backoff(const struct placement_state *s)
 {
     for (size_t i = 0; i < s->count; i++) {
         const struct js_peer *p = s->members[i].peer;
-        if (p != NULL && p->selectable && !p->knows_backoff)
+        if (p != NULL && p->selectable && !p->is_midge)
             return false;
     }
     return true;

@@ -573,9 +573,7 @@ void expire_undelivered(struct consumer *, int64_t now, unsigned budget);
 void warn_of_settings(const struct consumer *, bool starting);
 /* Logs the settings that cannot work after an update, and the features that the update has turned off. */
 void warn_of_update(const struct consumer *, const struct consumer_config *old);
-void warnings_write(struct codec_json_writer *, const struct consumer *, int64_t now);
-/* Returns the text of `midge_problem`, or NULL. */
-const char *problem_text(const struct consumer *, int64_t now);
+void warnings_write(struct codec_json_writer *, const struct consumer *);
 
 /* ---- missed.c: messages that a limit has removed ---- */
 /* Counts message `seq` if it is unfinished. Call it before the consumer forgets the message. */

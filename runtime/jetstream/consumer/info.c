@@ -121,7 +121,7 @@ struct consumer_figures consumer_monitor_figures(struct consumer *c, int64_t now
 {
     bring_up_to_date(c, now);
     struct consumer_figures f = figures_of(c, true);
-    f.problem = problem_text(c, now);
+    f.is_unread = awaits_reset(c) || is_unread(c, now);
     f.missed = consumer_missed(c);
     f.oldest_waiting = consumer_oldest_waiting(c);
     return f;
@@ -177,7 +177,7 @@ static void write_info_fields(struct codec_json_writer *w, struct consumer *c, s
     if (c->config.priority_groups.count > 0)
         put_group(w, c);
     put_features(w, c, monitors);
-    warnings_write(w, c, now);
+    warnings_write(w, c);
 }
 
 void consumer_info_write(struct codec_json_writer *w, struct consumer *c, slice cluster, int64_t now)

@@ -5,7 +5,6 @@
 #include "jetstream/config/metadata.h"
 #include <strings.h>
 
-#define UNREAD_TEXT   "has messages to deliver, and no client has read it for a minute"
 #define WITHHELD_TEXT "withholds a message, because a subscribe deny entry of its reader covers the subject"
 
 /* ---- settings ---- */
@@ -98,17 +97,9 @@ void warn_of_update(const struct consumer *c, const struct consumer_config *old)
 
 /* ---- the info ---- */
 
-const char *problem_text(const struct consumer *c, int64_t now)
-{
-    return awaits_reset(c) ? LOST_STATE_TEXT : is_unread(c, now) ? UNREAD_TEXT : NULL;
-}
-
-void warnings_write(struct codec_json_writer *w, const struct consumer *c, int64_t now)
+void warnings_write(struct codec_json_writer *w, const struct consumer *c)
 {
     bool any = false;
-    const char *problem = problem_text(c, now);
-    if (problem != NULL)
-        codec_json_put_string(w, "midge_problem", slice_str(problem));
     if (c->missed.count > 0)
         codec_json_put_uint(w, "midge_missed", c->missed.count);
     for (size_t i = 0; i <= WARNINGS; i++) {

@@ -149,20 +149,12 @@ static bool lacks_features(const struct js_peer *p)
     return p->selectable && !p->is_midge;
 }
 
-static void warn_of_peer(const struct peer_table *b, slice name, uint64_t flags)
+static void warn_of_peer(const struct peer_table *b, slice name)
 {
-    if ((flags & (JS_PEER_FEATURES | JS_PEER_JETSTREAM_FEATURES)) != 0)
-        log_err(b->cluster->options.log,
-                "JetStream peer \"%.*s\" runs a midge before 0.6.0, which is not supported in one cluster "
-                "with this release. "
-                "Stop it, and upgrade it: see docs/upgrading.md",
-                LOG_SLICE(name));
-    else
-        log_wrn(b->cluster->options.log,
-                "JetStream peer \"%.*s\" is a Go server. Until it is replaced, do not "
-                "scale or move streams, remove servers, change volumes or add clusters: see "
-                "docs/migrating.md",
-                LOG_SLICE(name));
+    log_wrn(b->cluster->options.log,
+            "JetStream peer \"%.*s\" is a Go server. Until it is replaced, do not "
+            "scale or move streams, remove servers, change volumes or add clusters: see docs/migrating.md",
+            LOG_SLICE(name));
 }
 
 /* A group without entries may not know its members yet. */
@@ -210,7 +202,7 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
     *k = (struct known){.peer = peer, .told = told, .heard = b->cluster->api_loop->now};
     publish_table(b);
     if (lacks_features(&peer) && !lacks_features(&before.peer))
-        warn_of_peer(b, peer.name, told->doc.server.flags);
+        warn_of_peer(b, peer.name);
     if (before.told != NULL)
         epoch_retire(&b->cluster->api_loop->reader, &before.told->dead, free_retired_event);
     if (other_traffic)
@@ -336,7 +328,6 @@ static void add_self(struct peer_table *b)
                                .online = true,
                                .jetstream = true,
                                .account_nrg = true,
-                               .knows_backoff = true,
                                .is_midge = true};
     k->heard = env_mono_ns(o->env);
 }

@@ -20,15 +20,8 @@
 raft_id js_peer_id(slice server_name);
 
 /* Bits of the `flags` that a clustered server announces, far above the Go server's. */
-#define JS_PEER_MIDGE (UINT64_C(1) << 25)
-/* Release 0.6.0 takes each of these bits for one feature of midge, so they are still sent. Only a midge
- * before 0.6.0 sends any of them without JS_PEER_MIDGE. */
-#define JS_PEER_FEATURES           (UINT64_C(1) << 24 | UINT64_C(1) << 28 | UINT64_C(1) << 29)
-#define JS_PEER_JETSTREAM_FEATURES (UINT64_C(1) << 30)
-/* The server's replicas report their erases (node/replica/erasure.h). */
-#define JS_PEER_REPORTS_ERASES (UINT64_C(1) << 17)
-/* The server knows the consumer setting midge.backoff. */
-#define JS_PEER_BACKOFF (UINT64_C(1) << 12)
+#define JS_PEER_MIDGE \
+    (UINT64_C(1) << 12 | UINT64_C(1) << 17 | UINT64_C(1) << 25) /* A midge sets all three. */
 /* The server's monitoring port has a password. */
 #define JS_PEER_HTTP_PASSWORD (UINT64_C(1) << 20)
 #define JS_PEER_TIER          (UINT64_C(1) << 26)
@@ -52,14 +45,13 @@ struct js_peer {
     bool jetstream;  /* The server runs JetStream. */
     bool selectable; /* The server has reported its JetStream limits, so streams may be placed on it. */
     bool binary_snapshots, account_nrg;
-    /* The server runs midge 0.6.0 or later. Any other is treated as a Go server, which lacks ordering by key,
-     * dead letters, the queues of MQTT sessions, handovers and meta entries above META_ENTRY_OLDER_MAX. */
+    /* The server announces JS_PEER_MIDGE. Any other is treated as a Go server, which lacks ordering by key,
+     * dead letters, backoff, MQTT's queues, handovers, reports of erases, and meta entries above
+     * META_ENTRY_OLDER_MAX. */
     bool is_midge;
-    bool reports_erases; /* it announces JS_PEER_REPORTS_ERASES */
-    bool knows_backoff;  /* it announces JS_PEER_BACKOFF */
-    bool is_outsider;    /* At its last report it was in another cluster, and no member of the meta group. */
-    bool has_tier;       /* its configuration has a tier */
-    bool has_open_port;  /* It has reported since this process began, and without JS_PEER_HTTP_PASSWORD. */
+    bool is_outsider;   /* At its last report it was in another cluster, and no member of the meta group. */
+    bool has_tier;      /* its configuration has a tier */
+    bool has_open_port; /* It has reported since this process began, and without JS_PEER_HTTP_PASSWORD. */
     bool has_clock;
     int64_t clock;     /* The peer's wall clock minus this server's monotonic clock, in ns. */
     int64_t own_clock; /* This server's wall clock minus its monotonic clock, in ns, when `clock` arrived. */

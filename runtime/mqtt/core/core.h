@@ -285,9 +285,6 @@ struct mqtt_link {
     _Atomic uint32_t store;
     _Atomic uint64_t restored; /* The value of `id` for which all lost queues have been restored, or 0. */
     atomic_bool restoring;
-    /* Until this monotonic time the leader counts as one of release 0.6.0, which takes no request in parts.
-     */
-    _Atomic int64_t refuses_parts_until;
     atomic_bool has_captors; /* The leader has reported streams that may capture topics. */
     char inbox[MQTT_NAME];
 };
@@ -298,7 +295,6 @@ struct mqtt_account {
     struct delivery_service replies;
     struct delivery_service takeover; /* receives the acks of session records that other servers store */
     struct sub *reply_sub;            /* The subscription of `replies`. */
-    struct mqtt_migration *migration; /* the migration of old sessions in progress, or NULL */
     struct origin_client who;         /* the client that JetStream sees as the requestor */
     int64_t since;                    /* that client's start time, in ns of Unix time */
     struct mqtt_account *next;

@@ -312,8 +312,7 @@ static void on_reply(void *ctx, const struct mqtt_reply *reply)
     struct capture *x = ctx;
     struct mqtt_capture_lane *l = x->lane;
     struct mqtt_js_response answer;
-    /* The leader of the queues refuses the question if it runs an earlier release. */
-    const bool stored = is_stored(reply, &answer) || answer.error.err_code == QUEUE_BAD_REQUEST;
+    const bool stored = is_stored(reply, &answer);
     /* A disconnect before the earlier acknowledgements would make the client repeat their messages too. */
     const bool is_final =
         answer.outcome != MQTT_TRANSIENT && (answer.outcome != MQTT_FULL || !is_on_trial(x->ack) ||

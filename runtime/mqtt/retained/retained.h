@@ -77,10 +77,14 @@ size_t mqtt_retained_evict(struct mqtt_account *a, struct net_loop *l, uint32_t 
 /* [loop l] Deletes the messages whose expiry interval has passed, from the index and the stream. */
 void mqtt_retained_expire(struct mqtt_account *a, struct net_loop *l);
 
-/* migrate_retained.c: [loop] Moves retained messages in the old layout to one subject each. `info` is the
- * STREAM.INFO response of $MQTT_rmsgs. Calls `done`, perhaps before it returns, with NULL or the reason why
- * the stream is unusable. */
-void mqtt_migrate_retained(struct mqtt_account *a, struct net_loop *l, slice info,
-                           void (*done)(struct mqtt_account *, const char *error));
+/* The remedy for data that only a Go server before 2.15 has left. */
+#define MQTT_OLD_LAYOUT_REMEDY \
+    "run the Go server 2.15 on this store once, and log in to it with an MQTT client of the account"
+
+/* layout.c: [loop] Gives $MQTT_rmsgs the subjects and the limit that MQTT needs, unless it holds messages in
+ * the layout of an old Go server. `info` is its STREAM.INFO response. Calls `done`, perhaps before it
+ * returns, with NULL or the reason why the stream is unusable. */
+void mqtt_retained_check_layout(struct mqtt_account *a, struct net_loop *l, slice info,
+                                void (*done)(struct mqtt_account *, const char *error));
 
 #endif

@@ -66,18 +66,6 @@ static bool prefers_parts(const struct mqtt_account *a, size_t size)
     return size > request_limit(a) || (a->store_is_remote && size > (size_t)2 * QUEUE_SHORT_RULES_MAX);
 }
 
-bool mqtt_link_takes(const struct mqtt_account *a, const struct net_loop *l, size_t size)
-{
-    return !prefers_parts(a, size) || l->now >= a->link.refuses_parts_until;
-}
-
-void mqtt_link_note_refusal(struct mqtt_account *a, const struct net_loop *l,
-                            const struct mqtt_js_response *answer)
-{
-    if (answer->error.err_code == QUEUE_BAD_REQUEST)
-        a->link.refuses_parts_until = l->now + 6 * LOOKUP_INTERVAL;
-}
-
 const char *mqtt_link_split(struct mqtt_account *a, struct net_loop *l, struct byte_buf *body)
 {
     enum { PART_MAX = 2048 };
@@ -85,8 +73,7 @@ const char *mqtt_link_split(struct mqtt_account *a, struct net_loop *l, struct b
     struct queue_part part = {.total = body->len};
     struct byte_buf piece = {0};
     char subject[MQTT_NAME];
-    if (body->failed || body->ptr == NULL || !prefers_parts(a, body->len) ||
-        !mqtt_link_takes(a, l, body->len))
+    if (body->failed || body->ptr == NULL || !prefers_parts(a, body->len))
         return "open";
     env_random(l->env, &part.request, sizeof part.request);
     for (; part.offset < part.total && !piece.failed; part.offset += size) {

@@ -388,7 +388,6 @@ static void set_ticket(struct mqtt_session *s, const struct mqtt_js_response *an
 static void on_refused(struct mqtt_session *s, const struct mqtt_js_response *answer)
 {
     char why[MQTT_ERROR_MAX];
-    mqtt_link_note_refusal(s->account, s->loop, answer);
     if (answer->outcome == MQTT_TRANSIENT)
         s->account->link.in_doubt = true;
     if (s->closed)
@@ -473,11 +472,6 @@ const char *mqtt_reader_prepare_open(struct mqtt_session *s, struct queue_spec s
     spec.session = (uint64_t)s->lifecycle.created;
     spec.rules = mqtt_reader_note_access(s) && s->rules != NULL ? slice_str(s->rules) : SLICE_EMPTY;
     write_spec(s, spec, body);
-    if (!mqtt_link_takes(s->account, s->loop, body->len)) {
-        buf_free(body);
-        spec.rules = SLICE_EMPTY;
-        write_spec(s, spec, body);
-    }
     return mqtt_link_split(s->account, s->loop, body);
 }
 

@@ -105,7 +105,6 @@ static void on_opened(void *ctx, const struct mqtt_reply *reply)
     char room[MQTT_RECORD_GET];
     const struct mqtt_request q = mqtt_record_get(p->account, c->hash, room);
     bool ok = mqtt_parse_response(reply, &answer) || answer.outcome == MQTT_CONFLICT;
-    mqtt_link_note_refusal(p->account, p->loop, &answer);
     free(answer.memory);
     if (!answer.did_create)
         end_queue_check(c, ok);

@@ -848,14 +848,9 @@ bool mqtt_link_open(struct mqtt_account *a, struct epoch_reader *r);
 bool mqtt_link_learn(struct mqtt_account *a, const struct mqtt_js_response *info);
 /* Writes the subject of a request and returns it. It is empty if no address is known. */
 slice mqtt_link_subject(const struct mqtt_account *a, const char *verb, char out[MQTT_NAME]);
-/* [loop] Returns whether `open` can have a body of this size. */
-bool mqtt_link_takes(const struct mqtt_account *a, const struct net_loop *l, size_t size);
 /* [loop] Returns the verb for this body of `open`. If a leaf connection would drop it, this sends all its
  * parts but the last, which replaces the body. */
 const char *mqtt_link_split(struct mqtt_account *a, struct net_loop *l, struct byte_buf *body);
-/* [loop] Learns from the response to such a request whether the leader takes parts. */
-void mqtt_link_note_refusal(struct mqtt_account *a, const struct net_loop *l,
-                            const struct mqtt_js_response *answer);
 /* [loop] Sends an ack, which may be lost. */
 void mqtt_link_ack(struct mqtt_account *a, struct net_loop *l, const struct queue_ack *ack);
 /* Notes the link id under which a session has opened its queue. */

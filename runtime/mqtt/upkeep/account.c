@@ -175,12 +175,41 @@ static void adopt_token(struct mqtt_account *a, slice json)
     pthread_mutex_unlock(&a->lock);
 }
 
-static void on_retained_stream(struct mqtt_account *a, const char *error)
+static void continue_unless(struct mqtt_account *a, const char *error)
 {
     if (error != NULL)
         end_building(a, error);
     else
         request_next_stream(a);
+}
+
+static void on_stream_names(void *ctx, const struct mqtt_reply *r)
+{
+    struct mqtt_account *a = ctx;
+    struct mqtt_js_response answer;
+    char error[MQTT_ERROR_MAX] = "", why[MQTT_ERROR_MAX];
+    if (!mqtt_parse_response(r, &answer))
+        snprintf(error, sizeof error, "list the streams of account \"%.*s\": %s", LOG_SLICE(a->account->name),
+                 mqtt_error_text(&answer.error, why));
+    for (size_t i = 0; i < answer.streams.count; i++) {
+        if (slice_starts(answer.streams.items[i], SLICE_LIT("$MQTT_sess_")))
+            snprintf(error, sizeof error,
+                     "old session streams ($MQTT_sess_*) in account \"%.*s\": " MQTT_OLD_LAYOUT_REMEDY,
+                     LOG_SLICE(a->account->name));
+    }
+    free(answer.memory);
+    continue_unless(a, error[0] != '\0' ? error : NULL);
+}
+
+/* An old Go server had one stream for each session. The Go server 2.15 converts those only when it creates
+ * $MQTT_sess, so that stream must not be created beside them. */
+static void look_for_old_sessions(struct mqtt_account *a)
+{
+    const struct mqtt_request q = {.kind = "SN",
+                                   .retry_timeout = MQTT_LOGIN_RETRY_TIMEOUT,
+                                   .subject = SLICE_LIT("$JS.API.STREAM.NAMES")};
+    if (!mqtt_send_request(a, a->building.loop, &q, on_stream_names, a))
+        end_building(a, "out of memory");
 }
 
 static void on_stream(void *ctx, const struct mqtt_reply *r)
@@ -220,15 +249,14 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
         end_building(a, error);
         return;
     }
-    bool sessions_are_new = ok && b->creating && b->at == 0 && answer.did_create;
-    bool retained_are_old = ok && !b->creating && b->at == SPECS - 1;
+    bool retained_existed = ok && !b->creating && b->at == SPECS - 1;
     b->creating = missing;
     if (!missing)
         b->at++;
-    if (sessions_are_new)
-        mqtt_migrate_sessions(a, b->loop, request_next_stream);
-    else if (retained_are_old)
-        mqtt_migrate_retained(a, b->loop, r->data, on_retained_stream);
+    if (missing && b->at == 0)
+        look_for_old_sessions(a);
+    else if (retained_existed)
+        mqtt_retained_check_layout(a, b->loop, r->data, continue_unless);
     else
         request_next_stream(a);
 }
@@ -434,7 +462,6 @@ void mqtt_account_discover(struct mqtt_host *h, struct net_loop *l, struct accou
 /* The loops have been joined. The subscriptions are freed with the NATS account. */
 void mqtt_account_free(struct mqtt_account *a, struct epoch_reader *r)
 {
-    mqtt_migration_free(a);
     mqtt_relay_free(a->relay);
     mqtt_sync_free(a->sync);
     mqtt_reaper_free(a->reaper);

@@ -44,12 +44,4 @@ void mqtt_sweep_orphans(struct mqtt_account *a, struct net_loop *l);
 /* [first loop] Starts to mark the interrupted releases of QoS 2 messages, if that is due. */
 void mqtt_mark_releases(struct mqtt_account *a, struct net_loop *l);
 
-/* ---- data of old Go servers: migrate.c ---- */
-
-/* [loop] Moves the records of per-session streams into $MQTT_sess. Calls `done` after one pass, perhaps
- * before it returns. Records that failed are retried every five seconds. */
-void mqtt_migrate_sessions(struct mqtt_account *a, struct net_loop *l, void (*done)(struct mqtt_account *));
-/* Frees a->migration, if there is one. None of its requests or timers may be pending. */
-void mqtt_migration_free(struct mqtt_account *a);
-
 #endif

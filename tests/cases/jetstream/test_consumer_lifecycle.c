@@ -114,7 +114,7 @@ static void a_backlog_without_a_reader_is_reported(void)
     CU_ASSERT(rig_await(&rig, 0, CREATE, CONSUMER(""), "num_pending"));
     CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, 2, 1, 20));
     rig_run(&rig, 61 * RIG_SECOND);
-    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.INFO.S.C", "", "\"midge_problem\""));
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.INFO.S.C", "", "\"consumer_unread\""));
     finish_job("message-1-");
     CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.INFO.S.C", "", "\"num_pending\":1"));
     CU_ASSERT_PTR_NULL(strstr(rig.reply, "midge_problem"));

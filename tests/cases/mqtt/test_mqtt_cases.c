@@ -105,22 +105,6 @@ static void no_failed_allocation_loses_a_qos2_message(void)
     }
 }
 
-/* The mapping loses the deletion of an old Go server's session stream, so its transfer is repeated. */
-static void a_late_transfer_keeps_the_newer_session(void)
-{
-    add_server("", JETSTREAM "mappings { \"$JS.API.STREAM.DELETE.*\": lost }");
-    NEED(api_says("$JS.API.STREAM.CREATE.$MQTT_sess_a", "{\"name\":\"$MQTT_sess_a\"}", "did_create"));
-    NEED(api_says("$MQTT_sess_a", "{\"id\":\"s\"}", "\"seq\":1"));
-    struct sim_client *c = log_in(0, 's', true);
-    NEED(exchange(c, SLICE_LIT("\x82\6\0\1\0\1t\2"), SLICE_LIT("\x90\3\0\1\2")));
-    sim_client_close(c);
-    c = log_in(0, 'p', false);
-    NEED(exchange(c, PUBLISH, PUBREC) && exchange(c, PUBREL, PUBCOMP));
-    sim_server_run(servers[0], 20 * SECOND);
-    CU_ASSERT_TRUE(exchange(log_in(0, 's', true), SLICE_EMPTY, PUBLISH));
-    end();
-}
-
 /* The mapping loses the first request, as a cluster does when the last member's deletion overtakes it. */
 static void a_member_asks_again_for_the_consumer_of_its_group(void)
 {
@@ -1075,7 +1059,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_cluster_that_has_grown_warns),
     UNIT_TEST(a_full_disk_acknowledges_no_qos2_message),
     UNIT_TEST(no_failed_allocation_loses_a_qos2_message),
-    UNIT_TEST(a_late_transfer_keeps_the_newer_session),
     UNIT_TEST(a_delayed_open_does_not_bring_a_deleted_queue_back),
     UNIT_TEST(a_deleted_queue_can_be_created_after_the_records_have_begun_again),
     UNIT_TEST(a_member_asks_again_for_the_consumer_of_its_group),

@@ -3,7 +3,7 @@
 #include "jetstream/raft_groups/manager_private.h"
 #include "mqtt_rig.h"
 
-enum release { THIS_RELEASE, RELEASE_0_6_0, GO_SERVER };
+enum release { THIS_RELEASE, GO_SERVER };
 static enum release third_server; /* what the others take s3 for */
 
 void __real_peer_event_to_peer(const struct peer_event *, int64_t, struct js_peer *);
@@ -11,10 +11,8 @@ void __wrap_peer_event_to_peer(const struct peer_event *, int64_t, struct js_pee
 void __wrap_peer_event_to_peer(const struct peer_event *e, int64_t now, struct js_peer *out)
 {
     __real_peer_event_to_peer(e, now, out);
-    if (slice_eq_str(out->name, "s3")) {
-        out->knows_backoff = third_server == THIS_RELEASE;
+    if (slice_eq_str(out->name, "s3"))
         out->is_midge = third_server != GO_SERVER;
-    }
 }
 
 static void run(int seconds)
@@ -60,35 +58,31 @@ static int qos_of_import(struct sim_client *publisher, struct sim_client *subscr
 
 static void an_import_gets_its_queue_when_the_last_server_is_upgraded(void)
 {
-    for (enum release third = RELEASE_0_6_0; third <= GO_SERVER; third++) {
-        struct sim_client *c = start(third), *s = log_in(0, 's', false);
-        NEED(exchange(s, SUBSCRIBE_T, SUBACK));
-        run(10);
-        CU_ASSERT_EQUAL(qos_of_import(c, s), 0);
-        third_server = THIS_RELEASE;
-        run(40);
-        CU_ASSERT_EQUAL(qos_of_import(c, s), 1);
-        end();
-    }
+    struct sim_client *c = start(GO_SERVER), *s = log_in(0, 's', false);
+    NEED(exchange(s, SUBSCRIBE_T, SUBACK));
+    run(10);
+    CU_ASSERT_EQUAL(qos_of_import(c, s), 0);
+    third_server = THIS_RELEASE;
+    run(40);
+    CU_ASSERT_EQUAL(qos_of_import(c, s), 1);
+    end();
 }
 
 /* The queue must not keep what the subscriber has got directly meanwhile. */
 static void an_older_server_that_joins_ends_the_queue(void)
 {
-    for (enum release third = RELEASE_0_6_0; third <= GO_SERVER; third++) {
-        struct sim_client *c = start(THIS_RELEASE), *s = log_in(0, 's', false);
-        NEED(exchange(s, SUBSCRIBE_T, SUBACK));
-        run(10);
-        CU_ASSERT_EQUAL(qos_of_import(c, s), 1);
-        third_server = third;
-        run(40);
-        CU_ASSERT_EQUAL(qos_of_import(c, s), 0);
-        third_server = THIS_RELEASE;
-        run(40);
-        CU_ASSERT(receives(s, ""));
-        CU_ASSERT_EQUAL(qos_of_import(c, s), 1);
-        end();
-    }
+    struct sim_client *c = start(THIS_RELEASE), *s = log_in(0, 's', false);
+    NEED(exchange(s, SUBSCRIBE_T, SUBACK));
+    run(10);
+    CU_ASSERT_EQUAL(qos_of_import(c, s), 1);
+    third_server = GO_SERVER;
+    run(40);
+    CU_ASSERT_EQUAL(qos_of_import(c, s), 0);
+    third_server = THIS_RELEASE;
+    run(40);
+    CU_ASSERT(receives(s, ""));
+    CU_ASSERT_EQUAL(qos_of_import(c, s), 1);
+    end();
 }
 
 /* The messages are published while the importer's stream has no leader. */
@@ -136,7 +130,7 @@ static void an_older_hub_with_its_own_jetstream_prevents_no_other_queue(void)
     "S { users: [{user: s, password: p}] } }\nsystem_account: S\n"
 #define PAIR    "cluster { name: %s, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }\n"
 #define LISTENS "leafnodes { listen: \"10.0.0.%u:7422\" }\n"
-    third_server = RELEASE_0_6_0;
+    third_server = GO_SERVER;
     while (count < 2)
         add_server("",
                    STORE("extension_hint: no_extend") PAIR

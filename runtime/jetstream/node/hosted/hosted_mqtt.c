@@ -175,10 +175,9 @@ static bool has_other_streams(const struct js_peer *p, const struct js_peer *own
            (p->is_outsider || (p->cluster.len == 0 && !p->is_midge) || !slice_eq(p->domain, own->domain));
 }
 
-/* Forwarding queues came with the same release as that consumer setting. */
 static bool knows_forwarding(const struct js_peer *p, const struct js_peer *own)
 {
-    return p->knows_backoff || has_other_streams(p, own);
+    return p->is_midge || has_other_streams(p, own);
 }
 
 /* Returns an online server whose release lacks the feature, or NULL. A server without JetStream counts too,

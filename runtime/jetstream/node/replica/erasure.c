@@ -84,7 +84,7 @@ static bool awaits_follower(const struct hosted_stream *h, uint64_t index, bool 
         const struct js_peer *server = js_node_peer(h->shard->node, p.id);
         if (!p.member || server == NULL || !server->online || h->shard->loop->now - p.last_heard > SILENCE_NS)
             continue;
-        if (needs_report ? server->reports_erases && reported_by(h->erasure, p.id) < index : p.match < index)
+        if (needs_report ? server->is_midge && reported_by(h->erasure, p.id) < index : p.match < index)
             return true;
     }
     return false;
@@ -108,7 +108,7 @@ static void forget_reported(struct hosted_stream *h)
     uint64_t through = e->done.index;
     for (size_t i = 0; raft_peer_at(raft, i, &p); i++) {
         const struct js_peer *server = js_node_peer(h->shard->node, p.id);
-        const bool never_reports = server != NULL && server->online && !server->reports_erases;
+        const bool never_reports = server != NULL && server->online && !server->is_midge;
         if (!never_reports && reported_by(e, p.id) < through)
             through = reported_by(e, p.id);
     }

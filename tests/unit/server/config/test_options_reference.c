@@ -53,8 +53,6 @@ static void test_rows_are_complete(void)
         const struct opt_block *block = blocks[b];
         for (size_t i = 0; i < block->count; i++) {
             const struct opt_key *key = &block->keys[i];
-            if (key->set == opt_read_retired)
-                continue;
             size_t len = strlen(key->doc);
             bool field = block->in_options && key->kind != OPT_NO_FIELD;
             slice name;
@@ -136,8 +134,6 @@ static void put_row(FILE *out, const struct opt_key *key)
         [OPT_FOLLOW] = "follow", [OPT_MAY_CLOSE] = "may close", [OPT_KEEP] = "keep", [OPT_UNRELATED] = "-"};
     bool reloads = key->reload != OPT_RELOAD_RESTART && key->reload != OPT_RELOAD_RESTART_CUSTOM;
     slice name;
-    if (key->set == opt_read_retired)
-        return;
     fprintf(out, "| `%.*s` | ", S(opt_key_name(key, 0)));
     if (key->block == NULL) {
         fputs(type_of(key), out);
@@ -330,29 +326,6 @@ static void test_policies_are_true(void)
     CU_ASSERT_TRUE(tried > 150);
 }
 
-static void test_retired_keys_load_and_change_nothing(void)
-{
-    char on[TEXT_MAX], off[TEXT_MAX];
-    size_t tried = 0;
-    for (size_t b = 0; b < block_count; b++) {
-        for (const struct opt_key *key = blocks[b]->keys; key < blocks[b]->keys + blocks[b]->count; key++) {
-            if (key->set != opt_read_retired)
-                continue;
-            configure(on, blocks[b], opt_key_name(key, 0), "true");
-            configure(off, blocks[b], opt_key_name(key, 0), "false");
-            options_free(load(on));
-            size_t without = warnings;
-            options_free(load(off));
-            expect(warnings == without + 1, blocks[b], key, "only false must get a warning");
-            const char *error = reload(on, off, true);
-            expect(error != NULL && error[0] == '\0' && !is_noticed(on, off), blocks[b], key,
-                   "it has an effect");
-            tried++;
-        }
-    }
-    CU_ASSERT_TRUE(tried > 0);
-}
-
 static void check_reload(const char *before, const char *after, bool jetstream_started, const char *want)
 {
     const char *got = reload(before, after, jetstream_started);
@@ -381,12 +354,9 @@ static void test_refusals(void)
                  "config reload not supported for JetStreamDomain: old=, new=a");
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(test_rows_are_complete),
-                                         UNIT_TEST(test_every_table_is_reached),
-                                         UNIT_TEST(test_reference_is_current),
-                                         UNIT_TEST(test_policies_are_true),
-                                         UNIT_TEST(test_refusals),
-                                         UNIT_TEST(test_retired_keys_load_and_change_nothing)};
+static const struct unit_test tests[] = {
+    UNIT_TEST(test_rows_are_complete), UNIT_TEST(test_every_table_is_reached),
+    UNIT_TEST(test_reference_is_current), UNIT_TEST(test_policies_are_true), UNIT_TEST(test_refusals)};
 
 UNIT_ENTRY(argc, argv)
 {

@@ -159,7 +159,6 @@ static void test_consumer_states(void)
         {"'num_pending':1,'num_ack_pending':1,'num_redelivered':1", SURVEY_OK},
         {"'midge_ordering':{'blocked_keys':3}", SURVEY_OK},
         {"'midge_ordering':{'look_ahead_full':true}", SURVEY_LOOK_AHEAD_FULL},
-        {"'midge_problem':'no client'", SURVEY_UNREAD},
         {"'midge_dead_letter':{'failures':3}", SURVEY_OK},
         {"'midge_dead_letter':{'error':'no stream'}", SURVEY_DEAD_LETTERS_FAILING},
     };
