@@ -371,10 +371,29 @@ bool permissions_publish_as(const struct permissions *p, slice subject, slice lo
              subject_set_overlaps(p->publish.deny, subject, SLICE_EMPTY));
 }
 
+/* Returns whether the allow list covers a request with the filter "$O.BUCKET.M.>", by which clients list an
+ * object store. An object's name is one token there, so an entry that ends with "M.*" covers it. */
+static bool allows_object_list(const struct compiled_rules *r, slice subject, slice queue)
+{
+    char text[1024];
+    if (r->allow == NULL || subject.len > sizeof text || subject.len < 4 ||
+        !slice_eq_str(slice_from(subject, subject.len - 4), ".M.>"))
+        return false;
+    const uint8_t *bucket = memrchr(subject.ptr, '.', subject.len - 4);
+    if (bucket == NULL || bucket - subject.ptr < 3 || memcmp(bucket - 3, ".$O", 3) != 0)
+        return false;
+    memcpy(text, subject.ptr, subject.len);
+    text[subject.len - 1] = '*';
+    return subject_set_covers(r->allow, slice_make(text, subject.len), queue) &&
+           (r->deny == NULL || !subject_set_overlaps(r->deny, subject, queue));
+}
+
 bool permissions_reads_too_much(const struct permissions *p, bool publish, slice subject, slice queue)
 {
-    return p != NULL && permissions_is_wildcard_read(subject) &&
-           !allows_all(publish ? &p->publish : &p->subscribe, subject, queue);
+    if (p == NULL || !permissions_is_wildcard_read(subject))
+        return false;
+    const struct compiled_rules *r = publish ? &p->publish : &p->subscribe;
+    return !allows_all(r, subject, queue) && !allows_object_list(r, subject, queue);
 }
 
 bool permissions_publish_static(const struct permissions *p, slice subject)
@@ -620,7 +639,7 @@ const char *permissions_rule(const struct permissions *p, bool publish, slice su
         }
     }
     if (permissions_reads_too_much(p, publish, subject, queue))
-        return "the lists do not allow its whole filter";
+        return "its filter is wider than the lists allow; allow this subject as it is written";
     if (publish ? !permissions_publish(p, NULL, subject) : !permissions_receive(p, subject, queue))
         return "not in the allow list";
     if (!publish && permissions_guard_inbox(p, subject))

@@ -19,7 +19,6 @@ struct message {
     slice shown;        /* empty: same as `subject` */
     slice reply;        /* empty: none */
     slice mapped_reply; /* the reply with its gateway prefix (mapped_reply.h); empty: same as `reply` */
-    bool blank_reply;   /* write an empty reply field in the MSG line, as Go does for events */
     slice hdr;          /* the whole block with its empty line, or empty */
     slice data;
     slice hdr_text, size_text; /* decimal header size and total size, set by message_sizes */

@@ -47,7 +47,7 @@ static void note_streams(struct opt_reader *r, const char *name, const struct pe
         opt_notice(
             r, NULL,
             "user %s may give a stream only the subjects, origins and destinations that its lists allow: "
-            "add those to publish" SEE,
+            "add its subjects to subscribe, and the others to publish" SEE,
             name);
     /* A user who acknowledges messages creates its consumers for itself. */
     if (!administers && checks_targets && !permissions_publish_some(p, SLICE_LIT("$JS.ACK.>")) &&

@@ -370,7 +370,21 @@ static void test_the_tree_finds_exactly_the_overlapping_entries(void)
     }
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(test_publish),
+static void test_an_entry_for_all_objects_covers_their_list(void)
+{
+#define CREATE "$JS.API.CONSUMER.CREATE.S.c."
+    struct permissions_cache *none = NULL;
+    struct permissions *p =
+        make(CREATE "$O.*.M.*|" CREATE "$KV.b.M.*", CREATE "$O.hr.M.pay", NULL, NULL, 0, 0);
+    CU_ASSERT_TRUE(pub(p, &none, CREATE "$O.b.M.>"));
+    CU_ASSERT_FALSE(pub(p, &none, CREATE "$O.hr.M.>"));
+    CU_ASSERT_FALSE(pub(p, &none, CREATE "$KV.b.M.>"));
+    free(none);
+    permissions_unref(p);
+}
+
+static const struct unit_test tests[] = {UNIT_TEST(test_an_entry_for_all_objects_covers_their_list),
+                                         UNIT_TEST(test_publish),
                                          UNIT_TEST(test_empty_lists),
                                          UNIT_TEST(test_subscribe_is_matched_as_literal),
                                          UNIT_TEST(test_queues),
