@@ -364,7 +364,7 @@ static void addresses_and_queries(slice text)
 static void command_line(slice raw)
 {
     struct arena *arena = arena_new(0);
-    char *argv[ARGUMENTS_MAX + 1] = {(char *)(uintptr_t) "midge"};
+    char *argv[ARGUMENTS_MAX + 1] = {(char *)(uintptr_t)"midge"};
     struct flags flags = {0};
     slice text, error = SLICE_EMPTY;
     int argc = 1;

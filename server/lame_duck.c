@@ -12,9 +12,8 @@ static struct net_loop *first_loop(const struct lame_duck *d)
     return &d->host->loops->loops[0];
 }
 
-static bool tell_client(struct client *c, void *ctx)
+static bool tell_client(struct client *c, void *)
 {
-    (void)ctx;
     client_send_lame_duck(c);
     return true;
 }

@@ -134,7 +134,7 @@ static const int handled[] = {SIGINT, SIGTERM, SIGUSR1, SIGUSR2, SIGHUP};
 static void ignore_signals(void)
 {
     static const int ignored[] = {SIGPIPE, SIGALRM, SIGVTALRM, SIGPROF, SIGXCPU, SIGXFSZ, SIGIO, SIGPWR};
-    for (size_t i = 0; i < sizeof ignored / sizeof ignored[0]; i++)
+    for (size_t i = 0; i < countof(ignored); i++)
         signal(ignored[i], SIG_IGN);
     for (int sig = SIGRTMIN; sig <= SIGRTMAX; sig++) {
         if (sig != SIGNAL_DONE)
@@ -145,7 +145,7 @@ static void ignore_signals(void)
 static void block_signals(sigset_t *set)
 {
     sigemptyset(set);
-    for (size_t i = 0; i < sizeof handled / sizeof handled[0]; i++)
+    for (size_t i = 0; i < countof(handled); i++)
         sigaddset(set, handled[i]);
     sigaddset(set, SIGNAL_DONE);
     pthread_sigmask(SIG_BLOCK, set, NULL);

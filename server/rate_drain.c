@@ -3,9 +3,8 @@
 #define QUIET_NS     INT64_C(250000000) /* Longer than the time that TCP needs to reopen a closed window. */
 #define DRAIN_MAX_NS INT64_C(2000000000)
 
-static void end_pauses(struct net_loop *l, void *ctx)
+static void end_pauses(struct net_loop *l, void *)
 {
-    (void)ctx;
     for (struct net_conn *c = l->conns; c != NULL; c = c->next)
         net_conn_end_pause(c);
 }

@@ -186,10 +186,9 @@ static void drain_and_finish(void *ctx)
     rate_drain_start(&s->drain, &s->host, save_and_finish, s);
 }
 
-static void run_lame_duck(struct net_task *task, struct net_loop *l)
+static void run_lame_duck(struct net_task *task, struct net_loop *)
 {
     struct server *s = CONTAINER_OF(task, struct control_task, task)->server;
-    (void)l;
     net_listener_close(s->listener);
     websocket_server_drain(s->websocket);
     mqtt_server_close(s->mqtt);
@@ -224,9 +223,8 @@ bool server_in_lame_duck(const struct server *s)
 
 /* ---- the last word ---- */
 
-static void run_end(struct net_task *task, struct net_loop *l)
+static void run_end(struct net_task *task, struct net_loop *)
 {
-    (void)l;
     drain_and_finish(CONTAINER_OF(task, struct control_task, task)->server);
 }
 
@@ -297,9 +295,8 @@ static void log_banner(struct server *s)
         log_dbg(log, "Created system account: \"$SYS\"");
 }
 
-static bool take_settings(struct client *c, void *ctx)
+static bool take_settings(struct client *c, void *)
 {
-    (void)ctx;
     client_reloaded(c);
     return true;
 }

@@ -60,14 +60,13 @@ struct routes_task {
     struct net_tls_context *tls; /* The new TLS context if the routes had none before this reload, or NULL. */
 };
 
-static void run_routes(struct net_task *task, struct net_loop *l)
+static void run_routes(struct net_task *task, struct net_loop *)
 {
     struct server *s = ((struct control_task *)task)->server;
     const struct options *o = settings_options(client_settings(&s->host));
     struct arena *arena = arena_new(0);
     struct client_places urls = {0};
     urls = server_client_urls(o, server_port(s), atomic_load(&s->websocket_port), arena);
-    (void)l;
     server_cluster_reload(s->fabric, o, arena_failed(arena) ? NULL : &urls, ((struct routes_task *)task)->tls,
                           server_log(s));
     arena_free(arena);
@@ -96,11 +95,10 @@ struct leafs_task {
     struct leaf_inbound inbound;
 };
 
-static void run_leafs(struct net_task *task, struct net_loop *l)
+static void run_leafs(struct net_task *task, struct net_loop *)
 {
     struct server *s = ((struct control_task *)task)->server;
     const struct opt_leafnodes *b = &settings_options(client_settings(&s->host))->leafnodes;
-    (void)l;
     leaf_nodes_set_inbound(s->leafs, &((struct leafs_task *)task)->inbound);
     leaf_nodes_set(s->leafs, b->remotes, b->remote_count);
     free(task);
@@ -112,13 +110,12 @@ struct first_leafs_task {
     bool alone; /* The server had no fabric before this reload, so the fabric must be started too. */
 };
 
-static void run_first_leafs(struct net_task *task, struct net_loop *l)
+static void run_first_leafs(struct net_task *task, struct net_loop *)
 {
     struct server *s = ((struct control_task *)task)->server;
     const struct first_leafs_task *first = (struct first_leafs_task *)task;
     char reason[ERRTEXT_MAX];
     int rc = leaf_nodes_start(s->leafs);
-    (void)l;
     if (rc == 0 && first->alone)
         rc = fabric_start(s->fabric, &first->urls);
     if (rc < 0)
@@ -173,9 +170,8 @@ static void renew_leafs(struct server *s)
     net_post(&s->host.loops->loops[0], &task->control.task);
 }
 
-static void run_announce(struct net_task *task, struct net_loop *l)
+static void run_announce(struct net_task *task, struct net_loop *)
 {
-    (void)l;
     system_publish_statsz(((struct control_task *)task)->server->system);
     free(task);
 }
@@ -349,9 +345,8 @@ static void barrier_passed(void *ctx, bool stalled)
 
 /* Passes all loops a second time, because JetStream that the reload has enabled starts on all loops before it
  * reads its streams. */
-static void barrier_again(void *ctx, bool stalled)
+static void barrier_again(void *ctx, bool)
 {
-    (void)stalled;
     net_await_all(((struct barrier *)ctx)->loop, barrier_passed, ctx);
 }
 

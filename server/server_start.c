@@ -112,7 +112,7 @@ void server_write_ports_file(struct server *s)
         },
     };
     size_t count = 0; /* The number of ports in use. They are moved to the front, in order. */
-    for (size_t i = 0; i < sizeof ports / sizeof ports[0]; i++) {
+    for (size_t i = 0; i < countof(ports); i++) {
         if (ports[i].port != 0)
             ports[count++] = ports[i];
     }

@@ -6,7 +6,7 @@
 #   Python       flake8; mypy outside tests/
 #   JavaScript   ESLint; TypeScript and Prettier for the annotations and the layout of the console
 #
-# clang-tidy and ESLint leave out the files of lint_exempt.txt.
+# clang-format, clang-tidy and ESLint leave out the files of lint_exempt.txt.
 #
 # lint.sh deep: runs only clang-tidy, and with its slow analyzer, which leaves out tests/ and fuzz/. It belongs to the full run.
 # lint.sh cppcheck: runs only cppcheck, which is too slow for the gate and belongs to the soak run.
@@ -44,7 +44,7 @@ mapfile -t exempt_files < <(grep -v '^#' tools/lint_exempt.txt)
 mapfile -t c_files < <(git ls-files '*.c' | grep -vxFf tools/lint_exempt.txt)
 [ "${1:-}" != deep ] || exec tools/tidy.py build/release "${c_files[@]}"
 mapfile -t js_files < <(git ls-files '*.js' '*.mjs' '*.html' | grep -vxFf tools/lint_exempt.txt)
-mapfile -t layout_files < <(git ls-files '*.c' '*.h')
+mapfile -t layout_files < <(git ls-files '*.c' '*.h' | grep -vxFf tools/lint_exempt.txt)
 mapfile -t shell_files < <(git ls-files '*.sh' .ci/run)
 mapfile -t python_files < <(git ls-files '*.py')
 mapfile -t typed_files < <(git ls-files '*.py' ':!tests')
@@ -57,7 +57,7 @@ check mypy mypy --cache-dir build/lint/mypy --strict "${typed_files[@]}"
 check eslint tools/eslint/run.sh "${js_files[@]}"
 check lint_exempt.txt git ls-files --error-unmatch "${exempt_files[@]}" >/dev/null
 check layers tools/layers.py
-check clang-format xargs -d '\n' -n 100 -P "$(nproc)" clang-format-14 --dry-run -Werror < <(printf '%s\n' "${layout_files[@]}")
+check clang-format xargs -d '\n' -n 100 -P "$(nproc)" clang-format-22 --dry-run -Werror < <(printf '%s\n' "${layout_files[@]}")
 check clang-tidy tools/tidy.py --shallow build/release "${c_files[@]}"
 find "$cache/tidy" -type f -mtime +30 -delete
 

@@ -1,4 +1,5 @@
 #include "account/account_hashes.h"
+#include "base/array.h"
 
 #include <midge/subject.h>
 #include <sodium.h>
@@ -83,7 +84,7 @@ const char *import_resolve_hashes(struct import_config *c, slice importer, struc
     const struct hashed_accounts names = {.own = importer, .exporter = c->account};
     slice *subjects[] = {&c->subject, &c->to, &c->prefix};
     const char *why = NULL;
-    for (size_t i = 0; why == NULL && i < sizeof subjects / sizeof subjects[0]; i++)
+    for (size_t i = 0; why == NULL && i < countof(subjects); i++)
         why = account_hashes_resolve(subjects[i], &names, arena);
     return why;
 }

@@ -4,6 +4,7 @@
 #include "account/callout.h"
 #include "account/certmap.h"
 #include "account/oidc/rules.h"
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/must.h"
 #include "codec/bytes.h"
@@ -440,7 +441,7 @@ static const struct oidc_issuer *find_bearer(const struct accounts *t, const str
                                              slice *text)
 {
     const slice places[] = {req->token, req->password, req->jwt, req->user};
-    for (size_t i = 0; accounts_oidc(t) != NULL && i < sizeof places / sizeof places[0]; i++) {
+    for (size_t i = 0; accounts_oidc(t) != NULL && i < countof(places); i++) {
         const struct oidc_issuer *issuer = oidc_issuer_of(accounts_oidc(t), places[i]);
         *text = places[i];
         if (issuer != NULL)

@@ -83,7 +83,7 @@ static bool add_all_names(struct cert_identity *id, X509 *cert)
 
 static const char *known_name(int nid)
 {
-    for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
+    for (size_t i = 0; i < countof(known); i++) {
         if (known[i].nid == nid)
             return known[i].name;
     }
@@ -187,7 +187,7 @@ static bool put_type(struct cert_identity *id, const char *type)
 
 static bool write_subject(struct cert_identity *id)
 {
-    for (size_t i = 0; i < sizeof(shown) / sizeof(shown[0]); i++) {
+    for (size_t i = 0; i < countof(shown); i++) {
         if (!put_type(id, shown[i]))
             return false;
     }

@@ -1,6 +1,7 @@
 #include "account/grants.h"
 
 #include "account/reply_prefix.h"
+#include "base/array.h"
 
 #include <assert.h>
 #include <midge/subject.h>
@@ -99,7 +100,7 @@ static const struct row {
     {"$SRV.INFO.", ONE_TOKEN_NAME, ".*", OFFER | CALL},
     {"$SRV.STATS.", ONE_TOKEN_NAME, ".*", OFFER | CALL},
 };
-enum { ROWS = sizeof rows / sizeof rows[0] };
+enum { ROWS = countof(rows) };
 
 /* ---- names ---- */
 
@@ -164,7 +165,7 @@ static slice subject_of(const struct row *row, const struct grant *g, struct are
         parts[2] = first_token(g->name);
     if (row->middle == CONSUMER && !names_consumer)
         parts[3] = SLICE_LIT(".*");
-    return arena_concat(arena, parts, sizeof parts / sizeof parts[0]);
+    return arena_concat(arena, parts, countof(parts));
 }
 
 static int by_subject(const void *x, const void *y)
@@ -246,7 +247,7 @@ static bool may_use_consumer(const struct permissions *p, slice ack)
     for (size_t i = 0; i <= skipped; i++)
         codec_subject_token(&ack, &stream);
     codec_subject_token(&ack, &consumer);
-    for (size_t i = 0; i < 2 * (sizeof calls / sizeof calls[0]); i++) {
+    for (size_t i = 0; i < 2 * countof(calls); i++) {
         char text[GRANT_NAME_MAX];
         struct codec_out pattern = codec_out_on(text, sizeof text);
         codec_out_put(&pattern, slice_str(i % 2 == 0 ? "$JS.API.CONSUMER." : "$JS.*.API.CONSUMER."));

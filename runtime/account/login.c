@@ -1,6 +1,7 @@
 #include "account/login.h"
 
 #include "account/claimed.h"
+#include "base/array.h"
 #include "identity/check.h"
 #include "identity/restrictions.h"
 #include "identity/scope.h"
@@ -269,7 +270,7 @@ unsigned login_connection_types(const struct codec_json_strings *names)
                                         "mqtt",     "mqtt_ws",   "in_process"};
     unsigned types = names->count == 0 ? ALL_CONN_TYPES : 0;
     for (size_t i = 0; i < names->count; i++) {
-        for (unsigned k = 0; k < sizeof known / sizeof known[0]; k++) {
+        for (unsigned k = 0; k < countof(known); k++) {
             slice name = names->items[i];
             size_t n = 0;
             while (n < name.len && known[k][n] != '\0' && (name.ptr[n] | 0x20) == (known[k][n] | 0x20))

@@ -3,6 +3,7 @@
 #include "account/read_rules.h"
 #include "account/reply_prefix.h"
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/must.h"
@@ -107,13 +108,12 @@ static bool put_entry(struct codec_json_writer *w, const struct permission_entry
         codec_json_string(w, e->subject);
         return true;
     }
-    struct codec_out both = {.grow = grow_text};
+    SCOPED_OUT both = {.grow = grow_text};
     codec_out_put(&both, e->subject);
     codec_out_byte(&both, ' ');
     codec_out_put(&both, e->queue);
     bool ok = codec_out_ok(&both);
     codec_json_string(w, ok ? codec_out_slice(&both) : SLICE_EMPTY);
-    free(both.ptr);
     return ok;
 }
 
@@ -343,7 +343,7 @@ static bool overlaps_in_domain(slice entry, slice pattern)
 {
     static const char *const beside_api[] = {"$JS.ACK.", "$JS.FC.", "$JS.EVENT.", "$JS.SNAPSHOT.",
                                              "$JS.API."};
-    for (size_t i = 0; i < sizeof beside_api / sizeof *beside_api; i++) {
+    for (size_t i = 0; i < countof(beside_api); i++) {
         if (slice_starts(entry, slice_str(beside_api[i])))
             return false;
     }

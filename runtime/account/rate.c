@@ -61,7 +61,7 @@ struct rate_limit rate_limit_within(const struct rate_limit *own, const struct r
     int64_t ns = burst_ns(own) < burst_ns(most) ? burst_ns(own) : burst_ns(most);
     double burst = (double)(l.msgs > 0 ? l.msgs : l.bytes) * (double)ns / (double)NS_PER_SECOND;
     if (ns != NS_PER_SECOND)
-        l.burst = burst < 1 ? 1 : burst > (double)RATE_LIMIT_MAX ? RATE_LIMIT_MAX : (int64_t)burst;
+        l.burst = burst<1 ? 1 : burst>(double) RATE_LIMIT_MAX ? RATE_LIMIT_MAX : (int64_t)burst;
     return l;
 }
 

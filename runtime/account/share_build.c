@@ -5,6 +5,7 @@
 #include "account/name_index_private.h"
 #include "account/share.h"
 #include "base/arena.h"
+#include "base/array.h"
 #include "base/letter_case.h"
 #include "interest/subject_set.h"
 #include "base/duration.h"
@@ -452,7 +453,7 @@ static void export_system(struct builder *b, struct share *system)
         {.service = true, .subject = {(const uint8_t *)"$SYS.REQ.USER.*.INFO", 20}},
         {.service = true, .subject = {(const uint8_t *)JETSTREAM_API, sizeof JETSTREAM_API - 1}},
     };
-    _Static_assert(sizeof exports / sizeof exports[0] == SYSTEM_EXPORTS, "make_room knows how many");
+    _Static_assert(countof(exports) == SYSTEM_EXPORTS, "make_room knows how many");
     /* The last export is the JetStream API. */
     size_t count = b->cfg->jetstream_elsewhere ? SYSTEM_EXPORTS : SYSTEM_EXPORTS - 1;
     for (size_t i = 0; i < count; i++) {
@@ -486,7 +487,7 @@ static void import_system(struct builder *b, struct share *s, const struct accou
         {"$SYS.REQ.SERVER.PING.CONNZ", "$SYS.REQ.ACCOUNT.", ".CONNZ", false},
         {"$SYS.REQ.ACCOUNT.PING.STATZ", "$SYS.REQ.ACCOUNT.", ".STATZ", false},
     };
-    size_t count = s == system ? 1 : sizeof services / sizeof services[0];
+    size_t count = s == system ? 1 : countof(services);
     struct codec_out out = codec_out_on(arena_alloc(b->arena, 3 * s->name.len), 3 * s->name.len);
     if (out.ptr == NULL)
         return;

@@ -1,6 +1,7 @@
 #include "account/share_inputs.h"
 
 #include "account/accounts.h"
+#include "base/array.h"
 
 #include <stdlib.h>
 
@@ -36,7 +37,7 @@ static void put_export(struct writer *w, const struct export_config *e)
     const int64_t numbers[] = {
         e->service, (int64_t)e->account_count, e->token_position, e->response,  e->threshold,
         e->latency, e->latency_sampling,       e->allow_trace,    e->activation};
-    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
+    for (size_t i = 0; i < countof(numbers); i++)
         put_number(w, numbers[i]);
     put_text(w, e->subject);
     put_text(w, e->latency_subject);

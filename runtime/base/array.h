@@ -7,8 +7,11 @@
 #ifndef BASE_ARRAY_H
 #define BASE_ARRAY_H
 
-#include <stdbool.h>
-#include <stddef.h>
+#include <midge/memory.h>
+#include <stdlib.h>
+
+/* The number of items of a fixed array. Unlike a division of sizes, it does not compile for a pointer. */
+#define countof(array) (__extension__ _Countof(array))
 
 /* Returns the grown array and sets *cap, or returns `items` and leaves *cap if it cannot grow. */
 void *array_grow(void *items, size_t *cap, size_t needed, size_t item_size, size_t first_cap);
@@ -27,9 +30,15 @@ void *array_must_grow(void *items, size_t *cap, size_t needed, size_t item_size,
             ((items) = array_must_grow((items), &(cap), (needed), sizeof *(items), (first_cap)))))
 /* NOLINTEND(bugprone-sizeof-expression) */
 
-struct codec_out;
 /* Makes room for `needed` bytes in an output buffer on the heap. It serves as the `grow` callback of a struct
  * codec_out, whose owner frees `ptr`. Returns false on failure. */
 bool array_grow_out(struct codec_out *, size_t needed);
+
+static inline void array_free_out(const struct codec_out *out)
+{
+    free(out->ptr);
+}
+/* The type of a local output buffer on the heap, which is freed at the end of its scope. */
+#define SCOPED_OUT [[gnu::cleanup(array_free_out)]] struct codec_out
 
 #endif

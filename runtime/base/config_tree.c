@@ -656,10 +656,8 @@ static int read_all(int fd, size_t limit, struct arena *arena, slice *out)
     return rc;
 }
 
-static int system_read(void *ctx, const char *path, size_t limit, struct arena *arena, slice *out,
-                       bool *opened)
+static int system_read(void *, const char *path, size_t limit, struct arena *arena, slice *out, bool *opened)
 {
-    (void)ctx;
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return -errno;
@@ -669,9 +667,8 @@ static int system_read(void *ctx, const char *path, size_t limit, struct arena *
     return rc;
 }
 
-static const char *system_variable(void *ctx, const char *name)
+static const char *system_variable(void *, const char *name)
 {
-    (void)ctx;
     return getenv(name);
 }
 

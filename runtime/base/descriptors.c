@@ -315,9 +315,8 @@ static int lasting_sync(struct disk_file *file)
     return rc == 0 || (earlier < 0 && (rc == -EMFILE || rc == -ENFILE)) ? earlier : rc;
 }
 
-static int lasting_lock(struct disk_file *f)
+static int lasting_lock(struct disk_file *)
 {
-    (void)f;
     return -EINVAL;
 }
 

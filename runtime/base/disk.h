@@ -86,7 +86,7 @@ struct disk_file {
     const struct disk_ops *ops;
 };
 
-static inline int disk_open(struct disk *d, const char *path, int flags, struct disk_file **out)
+[[nodiscard]] static inline int disk_open(struct disk *d, const char *path, int flags, struct disk_file **out)
 {
     return d->ops->open(d, path, flags, out);
 }
@@ -94,38 +94,40 @@ static inline int disk_close(struct disk_file *f)
 {
     return f->ops->close(f);
 }
-static inline ssize_t disk_pread(struct disk_file *f, void *buf, size_t len, uint64_t at)
+[[nodiscard]] static inline ssize_t disk_pread(struct disk_file *f, void *buf, size_t len, uint64_t at)
 {
     return f->ops->pread(f, buf, len, at);
 }
 /* All of it, when it is in the system's memory; else -EAGAIN, and the disk was not asked. */
-static inline ssize_t disk_pread_cached(struct disk_file *f, void *buf, size_t len, uint64_t at)
+[[nodiscard]] static inline ssize_t disk_pread_cached(struct disk_file *f, void *buf, size_t len, uint64_t at)
 {
     return f->ops->pread_cached == NULL ? -EAGAIN : f->ops->pread_cached(f, buf, len, at);
 }
-static inline ssize_t disk_pwritev(struct disk_file *f, const struct iovec *iov, int count, uint64_t at)
+[[nodiscard]] static inline ssize_t disk_pwritev(struct disk_file *f, const struct iovec *iov, int count,
+                                                 uint64_t at)
 {
     return f->ops->pwritev(f, iov, count, at);
 }
-static inline ssize_t disk_pwrite(struct disk_file *f, const void *buf, size_t len, uint64_t at)
+[[nodiscard]] static inline ssize_t disk_pwrite(struct disk_file *f, const void *buf, size_t len, uint64_t at)
 {
     struct iovec iov = {.iov_base = (void *)(uintptr_t)buf, .iov_len = len};
     return f->ops->pwritev(f, &iov, 1, at);
 }
-static inline int disk_truncate(struct disk_file *f, uint64_t size)
+[[nodiscard]] static inline int disk_truncate(struct disk_file *f, uint64_t size)
 {
     return f->ops->truncate(f, size);
 }
-static inline int disk_reserve(struct disk_file *f, uint64_t size)
+[[nodiscard]] static inline int disk_reserve(struct disk_file *f, uint64_t size)
 {
     return f->ops->reserve(f, size);
 }
-static inline int disk_sync(struct disk_file *f)
+[[nodiscard]] static inline int disk_sync(struct disk_file *f)
 {
     return f->ops->sync(f);
 }
 /* These bytes are on disk when it returns 0; of others in the file it says nothing. */
-static inline int disk_pwritev_synced(struct disk_file *f, const struct iovec *iov, int count, uint64_t at)
+[[nodiscard]] static inline int disk_pwritev_synced(struct disk_file *f, const struct iovec *iov, int count,
+                                                    uint64_t at)
 {
     if (f->ops->pwritev_synced != NULL)
         return f->ops->pwritev_synced(f, iov, count, at);
@@ -136,11 +138,11 @@ static inline uint64_t disk_whole_pages(uint64_t bytes)
 {
     return (bytes + DISK_PAGE - 1) / DISK_PAGE * DISK_PAGE;
 }
-static inline int disk_file_stat(struct disk_file *f, struct disk_stat *out)
+[[nodiscard]] static inline int disk_file_stat(struct disk_file *f, struct disk_stat *out)
 {
     return f->ops->file_stat(f, out);
 }
-static inline int disk_stat(struct disk *d, const char *path, struct disk_stat *out)
+[[nodiscard]] static inline int disk_stat(struct disk *d, const char *path, struct disk_stat *out)
 {
     return d->ops->stat(d, path, out);
 }
@@ -148,35 +150,36 @@ static inline bool disk_is_link(struct disk *d, const char *path)
 {
     return d->ops->is_link != NULL && d->ops->is_link(d, path);
 }
-static inline int disk_rename(struct disk *d, const char *from, const char *to)
+[[nodiscard]] static inline int disk_rename(struct disk *d, const char *from, const char *to)
 {
     return d->ops->rename(d, from, to);
 }
-static inline int disk_unlink(struct disk *d, const char *path)
+[[nodiscard]] static inline int disk_unlink(struct disk *d, const char *path)
 {
     return d->ops->unlink(d, path);
 }
-static inline int disk_mkdir(struct disk *d, const char *path)
+[[nodiscard]] static inline int disk_mkdir(struct disk *d, const char *path)
 {
     return d->ops->mkdir(d, path);
 }
-static inline int disk_rmdir(struct disk *d, const char *path)
+[[nodiscard]] static inline int disk_rmdir(struct disk *d, const char *path)
 {
     return d->ops->rmdir(d, path);
 }
-static inline int disk_list(struct disk *d, const char *path, disk_list_fn fn, void *ctx)
+[[nodiscard]] static inline int disk_list(struct disk *d, const char *path, disk_list_fn fn, void *ctx)
 {
     return d->ops->list(d, path, fn, ctx);
 }
-static inline int disk_sync_dir(struct disk *d, const char *path)
+[[nodiscard]] static inline int disk_sync_dir(struct disk *d, const char *path)
 {
     return d->ops->sync_dir(d, path);
 }
-static inline int disk_lock(struct disk_file *f)
+[[nodiscard]] static inline int disk_lock(struct disk_file *f)
 {
     return f->ops->lock(f);
 }
-static inline int disk_space(struct disk *d, const char *path, uint64_t *free_bytes, uint64_t *total_bytes)
+[[nodiscard]] static inline int disk_space(struct disk *d, const char *path, uint64_t *free_bytes,
+                                           uint64_t *total_bytes)
 {
     return d->ops->space(d, path, free_bytes, total_bytes);
 }

@@ -1,5 +1,6 @@
 #include "base/disk.h"
 
+#include "base/array.h"
 #include "base/blocking.h"
 #include "base/container_of.h"
 #include "base/must.h"
@@ -55,10 +56,9 @@ static int result(int rc)
     return rc < 0 ? -errno : 0;
 }
 
-static int posix_open(struct disk *d, const char *path, int flags, struct disk_file **out)
+static int posix_open(struct disk *, const char *path, int flags, struct disk_file **out)
 {
     blocking_call("open");
-    (void)d;
     int mode = (flags & DISK_WRITE) ? O_RDWR : O_RDONLY;
     if (flags & DISK_CREATE)
         mode |= O_CREAT;
@@ -231,7 +231,7 @@ static bool trusts_dsync(struct posix_file *f)
         return f->dsync == DSYNC_TRUSTED;
     bool is_described = fstatfs(f->fd, &st) == 0;
     f->dsync = DSYNC_DOUBTED;
-    for (size_t i = 0; is_described && i < sizeof known / sizeof known[0]; i++) {
+    for (size_t i = 0; is_described && i < countof(known); i++) {
         if ((uint32_t)st.f_type == known[i])
             f->dsync = DSYNC_TRUSTED;
     }
@@ -308,10 +308,9 @@ static_assert(sizeof(struct extended_stat) == 256 && offsetof(struct extended_st
 enum : uint32_t { NEEDED_MASK = 0x3c1 /* type, mtime, ctime, inode and size */, BIRTH_MASK = 0x800 };
 
 /* One statx has all members. A sandbox may forbid that call, and a file system may have no birth time. */
-static int posix_stat(struct disk *d, const char *path, struct disk_stat *out)
+static int posix_stat(struct disk *, const char *path, struct disk_stat *out)
 {
     blocking_call("stat");
-    (void)d;
     struct extended_stat x = {};
     struct stat st;
     const bool is_extended = syscall(SYS_statx, AT_FDCWD, path, 0, NEEDED_MASK | BIRTH_MASK, &x) == 0;
@@ -336,31 +335,27 @@ static int posix_stat(struct disk *d, const char *path, struct disk_stat *out)
     return rc;
 }
 
-static int posix_rename(struct disk *d, const char *from, const char *to)
+static int posix_rename(struct disk *, const char *from, const char *to)
 {
     blocking_call("rename");
-    (void)d;
     return refusal_note(result(rename(from, to)), to);
 }
 
-static int posix_unlink(struct disk *d, const char *path)
+static int posix_unlink(struct disk *, const char *path)
 {
     blocking_call("unlink");
-    (void)d;
     return refusal_note(result(unlink(path)), path);
 }
 
-static int posix_mkdir(struct disk *d, const char *path)
+static int posix_mkdir(struct disk *, const char *path)
 {
     blocking_call("mkdir");
-    (void)d;
     return refusal_note(result(mkdir(path, 0700)), path);
 }
 
-static int posix_rmdir(struct disk *d, const char *path)
+static int posix_rmdir(struct disk *, const char *path)
 {
     blocking_call("rmdir");
-    (void)d;
     return refusal_note(result(rmdir(path)), path);
 }
 
@@ -382,10 +377,9 @@ static bool entry_is_dir(int dir, const char *name, uint8_t type)
     return fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISLNK(st.st_mode);
 }
 
-static bool posix_is_link(struct disk *d, const char *path)
+static bool posix_is_link(struct disk *, const char *path)
 {
     blocking_call("is_link");
-    (void)d;
     struct stat st;
     return lstat(path, &st) == 0 && S_ISLNK(st.st_mode);
 }
@@ -406,11 +400,10 @@ static bool visit_entries(int dir, const char *entries, size_t len, disk_list_fn
 
 /* fdopendir would add three system calls to these four, and a start or a stop lists several directories for
  * each stream. */
-static int posix_list(struct disk *d, const char *path, disk_list_fn fn, void *ctx)
+static int posix_list(struct disk *, const char *path, disk_list_fn fn, void *ctx)
 {
     enum { ENTRIES_SIZE = 32 * 1024 };
     blocking_call("list");
-    (void)d;
     const int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (dir < 0)
         return refusal_note(-errno, path);
@@ -426,10 +419,9 @@ static int posix_list(struct disk *d, const char *path, disk_list_fn fn, void *c
     return rc;
 }
 
-static int posix_sync_dir(struct disk *d, const char *path)
+static int posix_sync_dir(struct disk *, const char *path)
 {
     blocking_sync("sync_dir");
-    (void)d;
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return refusal_note(-errno, path);
@@ -447,10 +439,9 @@ static int posix_lock(struct disk_file *f)
     return rc;
 }
 
-static int posix_space(struct disk *d, const char *path, uint64_t *free_bytes, uint64_t *total_bytes)
+static int posix_space(struct disk *, const char *path, uint64_t *free_bytes, uint64_t *total_bytes)
 {
     blocking_call("space");
-    (void)d;
     struct statvfs v;
     if (statvfs(path, &v) < 0)
         return -errno;

@@ -5,6 +5,7 @@
 #ifndef BASE_DURATION_H
 #define BASE_DURATION_H
 
+#include <stdckdint.h>
 #include <stdint.h>
 
 #define NS_PER_US     INT64_C(1000)
@@ -23,7 +24,7 @@ static inline int64_t duration_clamp(int64_t ns)
 static inline int64_t duration_times(int64_t ns, int64_t factor)
 {
     int64_t product;
-    if (__builtin_mul_overflow(ns, factor, &product))
+    if (ckd_mul(&product, ns, factor))
         return (ns < 0) == (factor < 0) ? DURATION_MAX : -DURATION_MAX;
     return duration_clamp(product);
 }

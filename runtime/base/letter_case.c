@@ -1,5 +1,6 @@
 #include "base/letter_case.h"
 
+#include "base/array.h"
 #include "codec/utf8.h"
 
 /* From `first` to `last`, each `step`th character is a capital, whose small letter is `distance` away. */
@@ -22,7 +23,7 @@ static size_t lower_first(slice text, uint8_t out[4])
 {
     uint32_t rune;
     size_t len = utf8_decode(text, &rune);
-    for (size_t i = 0; i < sizeof capitals / sizeof capitals[0] && rune >= capitals[i].first; i++) {
+    for (size_t i = 0; i < countof(capitals) && rune >= capitals[i].first; i++) {
         const struct capitals *c = &capitals[i];
         if (rune <= c->last && (rune - c->first) % c->step == 0)
             return utf8_encode((uint32_t)((int32_t)rune + c->distance), out);

@@ -1,5 +1,6 @@
 #include "base/log_queue_private.h"
 
+#include "base/array.h"
 #include "base/c_locale.h"
 #include "base/must.h"
 #include "base/thread_name.h"
@@ -117,7 +118,7 @@ static struct item *item_new(enum item_kind kind, const struct log_line *line)
     struct log_names *n = &item->line.names;
     slice *const parts[] = {&item->line.text, &n->problem, &n->account, &n->stream, &n->consumer};
     uint8_t *to = item->text;
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+    for (size_t i = 0; i < countof(parts); i++) {
         *parts[i] = slice_make(memcpy(to, slice_ptr(*parts[i]), parts[i]->len), parts[i]->len);
         to += parts[i]->len;
     }

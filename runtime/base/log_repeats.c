@@ -1,5 +1,6 @@
 #include "base/log_repeats_private.h"
 
+#include "base/array.h"
 #include "base/duration.h"
 
 /* A line that has not recurred for this long is forgotten. The time exceeds the 10 seconds between many
@@ -20,7 +21,7 @@ static void init_row(struct repeat *r, enum log_level level, const struct log_na
     size_t at = 0;
     *r = (struct repeat){.hash = hash, .level = level, .len = slice_first(line, REPEAT_TEXT_MAX).len};
     memcpy(r->text, slice_ptr(line), r->len);
-    for (size_t i = 0; i < sizeof fields / sizeof fields[0] && fields[i].len <= sizeof r->names - at; i++) {
+    for (size_t i = 0; i < countof(fields) && fields[i].len <= sizeof r->names - at; i++) {
         memcpy(r->names + at, slice_ptr(fields[i]), fields[i].len);
         r->name_lens[i] = fields[i].len;
         at += fields[i].len;
@@ -30,7 +31,7 @@ static void init_row(struct repeat *r, enum log_level level, const struct log_na
 struct log_names repeat_names(const struct repeat *r)
 {
     slice fields[4];
-    for (size_t i = 0, at = 0; i < sizeof fields / sizeof fields[0]; at += r->name_lens[i++])
+    for (size_t i = 0, at = 0; i < countof(fields); at += r->name_lens[i++])
         fields[i] = slice_make(r->names + at, r->name_lens[i]);
     return (struct log_names){fields[0], fields[1], fields[2], fields[3]};
 }

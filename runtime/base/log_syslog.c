@@ -4,6 +4,7 @@
  * To a remote one (facility kernel, as Go does):  <PRI>RFC3339-time HOST TAG[PID]: text
  *
  * Each line ends in LF. A datagram is a line; on a stream LF separates them. */
+#include "base/array.h"
 #include "base/container_of.h"
 #include "base/address.h"
 #include "base/errtext.h"
@@ -73,7 +74,7 @@ static int connect_local(struct syslog_sink *s)
 {
     static const char *const paths[] = {"/dev/log", "/var/run/syslog", "/var/run/log"};
     for (int stream = 0; stream < 2; stream++) {
-        for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+        for (size_t i = 0; i < countof(paths); i++) {
             int fd = connect_unix(s, paths[i], stream ? SOCK_STREAM : SOCK_DGRAM);
             if (fd >= 0) {
                 s->stream = stream != 0;
@@ -118,8 +119,8 @@ static int reconnect(struct syslog_sink *s)
 
 static int severity(enum log_level level)
 {
-    static const int of[] = {
-        [LOG_INF] = 5, [LOG_TRC] = 5, [LOG_WRN] = 4, [LOG_ERR] = 3, [LOG_FTL] = 2, [LOG_DBG] = 7};
+    static const int of[] = {[LOG_INF] = 5, [LOG_TRC] = 5, [LOG_WRN] = 4,
+                             [LOG_ERR] = 3, [LOG_FTL] = 2, [LOG_DBG] = 7};
     return of[level];
 }
 

@@ -61,8 +61,7 @@ char turn_exemption_begin(void)
     return 0;
 }
 
-void turn_exemption_end(const char *unused)
+void turn_exemption_end(const char *)
 {
-    (void)unused;
     turn.exemptions--;
 }

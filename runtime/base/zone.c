@@ -1,5 +1,6 @@
 #include "base/zone.h"
 
+#include "base/array.h"
 #include "base/must.h"
 #include "base/zone_rule.h"
 
@@ -149,7 +150,7 @@ struct zone *zone_load(slice name)
     }
     if (!is_zone_name(name))
         return NULL;
-    for (size_t i = 0; z == NULL && i < sizeof dirs / sizeof dirs[0]; i++) {
+    for (size_t i = 0; z == NULL && i < countof(dirs); i++) {
         if (dirs[i] != NULL && dirs[i][0] != '\0')
             z = load_from(dirs[i], name);
     }

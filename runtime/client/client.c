@@ -517,7 +517,7 @@ const char *close_reason_text(enum close_reason why)
         [CLOSE_PROXY_REQUIRED] = "Proxy Required",
     };
     size_t n = (size_t)why;
-    return n > 0 && n < sizeof texts / sizeof texts[0] ? texts[n] : "Unknown State";
+    return n > 0 && n < countof(texts) ? texts[n] : "Unknown State";
 }
 
 slice client_kind_text(enum client_kind kind)

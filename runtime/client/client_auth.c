@@ -293,9 +293,8 @@ static void release_check(struct client_host *h, struct auth_attempt *t)
 
 static void auth_job_done(void *ctx);
 
-static void account_fetched(struct net_task *task, struct net_loop *l)
+static void account_fetched(struct net_task *task, struct net_loop *)
 {
-    (void)l;
     auth_job_done(CONTAINER_OF(task, struct auth_attempt, wish));
 }
 

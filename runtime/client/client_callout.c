@@ -556,10 +556,8 @@ bool client_callout_begin(const struct callout_guest *g, const struct callout_co
     return false;
 }
 
-void client_callout_ignore(void *ctx, struct client_callout_result *r)
+void client_callout_ignore(void *, struct client_callout_result *)
 {
-    (void)ctx;
-    (void)r;
 }
 
 /* ---- stopping the loop ---- */

@@ -182,12 +182,12 @@ bool client_may_log(struct client *c, enum log_level level);
 
 /* Like client_log_at, for slices from the network, which a format would cut at a NUL. */
 void client_log_parts(struct client *c, enum log_level level, const slice *parts, size_t count);
-#define CLIENT_LOG_PARTS(c, level, ...)                                               \
-    do {                                                                              \
-        if (log_enabled((c)->host->log, (level))) {                                   \
-            const slice parts_[] = {__VA_ARGS__};                                     \
-            client_log_parts((c), (level), parts_, sizeof parts_ / sizeof parts_[0]); \
-        }                                                                             \
+#define CLIENT_LOG_PARTS(c, level, ...)                              \
+    do {                                                             \
+        if (log_enabled((c)->host->log, (level))) {                  \
+            const slice parts_[] = {__VA_ARGS__};                    \
+            client_log_parts((c), (level), parts_, countof(parts_)); \
+        }                                                            \
     } while (0)
 
 /* For modules that accept connections themselves (client.c). client_new returns NULL on allocation

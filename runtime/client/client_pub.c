@@ -659,8 +659,9 @@ static enum mapping_kind mapping_of(const struct share *share, slice subject)
 }
 
 /* Returns how many of the first `n` messages neither get a stamp nor bring one. */
-static __attribute__((noinline)) size_t
-count_unstamped(const struct share *share, const struct codec_client_event *events, size_t n, slice mapped)
+static __attribute__((noinline)) size_t count_unstamped(const struct share *share,
+                                                        const struct codec_client_event *events, size_t n,
+                                                        slice mapped)
 {
     for (size_t i = 0; i < n; i++) {
         const struct codec_client_pub *pub = &events[i].pub;

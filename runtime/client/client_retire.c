@@ -51,13 +51,12 @@ static void close_now(void *ctx)
     client_close(r->client, CLOSE_SHUTDOWN);
 }
 
-static bool on_reply(struct internal_sub *box, const struct internal_msg *m)
+static bool on_reply(struct internal_sub *box, const struct internal_msg *)
 {
     struct last_request *r = (struct last_request *)box;
     const struct client *c = r->client;
     struct net_loop *l = c->conn.loop;
     int64_t silence_ends = l->now + c->rtt + SILENT_NS;
-    (void)m;
     r->has_reply = true;
 
     net_arm(l, &r->timer, silence_ends < c->retired_at + ACTIVE_NS ? silence_ends : l->now, close_now, r);

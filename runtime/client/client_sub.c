@@ -161,13 +161,12 @@ struct sub *client_add_sub(struct client *c, slice subject, slice queue, slice s
     struct sub *sub;
     if (!codec_subject_is_subscription(subject) || !may_subscribe(c, &ev))
         return NULL;
-    struct codec_out shared = {.grow = delivery_text_grow};
+    SCOPED_OUT shared = {.grow = delivery_text_grow};
     if (kind == DELIVERY_MQTT && queue.len > 0) {
         shared_queue_put(&shared, queue, sid); /* the sid holds the filter */
         ev.queue = codec_out_slice(&shared);
     }
     bool added = codec_out_ok(&shared) && add_sub(c, &ev, kind, flags, max, &sub) == 0;
-    free(shared.ptr);
     if (added)
         return sub;
     client_log(c, LOG_ERR, "out of memory for a subscription");

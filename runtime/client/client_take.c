@@ -361,11 +361,10 @@ static void add_deny_entries(const struct client *to, const struct sub *sub, str
         entries->len = before;
 }
 
-void client_survey(struct delivery *d, const struct origin *from, struct account *a, const struct sub *sub,
+void client_survey(struct delivery *d, const struct origin *, struct account *a, const struct sub *sub,
                    slice subject, struct survey *s)
 {
     struct client *to = (struct client *)sub->target;
-    (void)from;
     outbox_lock(&to->conn.out);
     const bool hides = client_hides_stored(to), is_checked = hides || (sub->flags & CLIENT_SUB_FILTERED);
     if (to->conn.out.state == OUTBOX_OPEN && !sub_closed(sub) &&

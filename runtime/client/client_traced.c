@@ -116,13 +116,12 @@ static void trace_anonymously(struct client *c, const struct codec_client_pub *p
                               struct body *body, const struct msg_trace_request *ask)
 {
     struct msg_trace t;
-    struct codec_out text = {.grow = delivery_text_grow};
+    SCOPED_OUT text = {.grow = delivery_text_grow};
     begin_trace(c, pub, slice_first(payload, pub->hdr_size), ask, true, &t);
     client_publish_now(c, pub, payload, body);
     msg_trace_take(&t, client_delivery(c), &text);
     if (text.len > 0 && codec_out_ok(&text))
         client_reply_directly(c, ask->dest, codec_out_slice(&text));
-    free(text.ptr);
 }
 
 static void publish_with_trace_request(struct client *c, const struct codec_client_pub *pub, slice payload,

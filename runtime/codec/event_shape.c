@@ -3,60 +3,31 @@
 #ifndef CODEC_FREESTANDING /* It needs the PROXY codec. */
 #include "codec/event_shape.h"
 
-#define AT(member)   (uint16_t) offsetof(struct codec_event, member)
+#define AT(member)   (uint16_t)offsetof(struct codec_event, member)
 #define SIZE(member) (uint16_t)sizeof(((struct codec_event *)0)->member)
 
-#define TEXT(key_, member)                                  \
-    {                                                       \
-        .key = (key_), .type = FIELD_TEXT, .at = AT(member) \
-    }
-#define TEXT_ALWAYS(key_, member)                                           \
-    {                                                                       \
-        .key = (key_), .type = FIELD_TEXT, .always = true, .at = AT(member) \
-    }
-#define TEXT_IF(key_, member, flag)                                          \
-    {                                                                        \
-        .key = (key_), .type = FIELD_TEXT, .at = AT(member), .has = AT(flag) \
-    }
-#define NUMBER(key_, member)                                                        \
-    {                                                                               \
-        .key = (key_), .type = FIELD_NUMBER, .at = AT(member), .size = SIZE(member) \
-    }
-#define NUMBER_ALWAYS(key_, member)                                                                 \
-    {                                                                                               \
-        .key = (key_), .type = FIELD_NUMBER, .always = true, .at = AT(member), .size = SIZE(member) \
-    }
-#define NUMBER_IF(key_, member, flag)                                                                \
-    {                                                                                                \
-        .key = (key_), .type = FIELD_NUMBER, .at = AT(member), .size = SIZE(member), .has = AT(flag) \
-    }
-#define BOOL(key_, member)                                  \
-    {                                                       \
-        .key = (key_), .type = FIELD_BOOL, .at = AT(member) \
-    }
-#define ID(key_, member)                                  \
-    {                                                     \
-        .key = (key_), .type = FIELD_ID, .at = AT(member) \
-    }
-#define PART(kind, key_, member)                        \
-    {                                                   \
-        .key = (key_), .type = (kind), .at = AT(member) \
-    }
-#define BODY(payload_, complete_, hdr_, size_)                                                           \
-    {                                                                                                    \
-        .key = "payload", .type = FIELD_BODY, .at = AT(payload_), .has = AT(complete_), .extra = (hdr_), \
-        .more = AT(size_)                                                                                \
-    }
+#define TEXT(key_, member)          {.key = (key_), .type = FIELD_TEXT, .at = AT(member)}
+#define TEXT_ALWAYS(key_, member)   {.key = (key_), .type = FIELD_TEXT, .always = true, .at = AT(member)}
+#define TEXT_IF(key_, member, flag) {.key = (key_), .type = FIELD_TEXT, .at = AT(member), .has = AT(flag)}
+#define NUMBER(key_, member) {.key = (key_), .type = FIELD_NUMBER, .at = AT(member), .size = SIZE(member)}
+#define NUMBER_ALWAYS(key_, member) \
+    {.key = (key_), .type = FIELD_NUMBER, .always = true, .at = AT(member), .size = SIZE(member)}
+#define NUMBER_IF(key_, member, flag) \
+    {.key = (key_), .type = FIELD_NUMBER, .at = AT(member), .size = SIZE(member), .has = AT(flag)}
+#define BOOL(key_, member)       {.key = (key_), .type = FIELD_BOOL, .at = AT(member)}
+#define ID(key_, member)         {.key = (key_), .type = FIELD_ID, .at = AT(member)}
+#define PART(kind, key_, member) {.key = (key_), .type = (kind), .at = AT(member)}
+#define BODY(payload_, complete_, hdr_, size_) \
+    {.key = "payload",                         \
+     .type = FIELD_BODY,                       \
+     .at = AT(payload_),                       \
+     .has = AT(complete_),                     \
+     .extra = (hdr_),                          \
+     .more = AT(size_)}
 
-#define SHAPE(name_, kind_, fields_)                                  \
-    {                                                                 \
-        name_, kind_, fields_, sizeof(fields_) / sizeof((fields_)[0]) \
-    }
-#define BARE(name_, kind_)    \
-    {                         \
-        name_, kind_, NULL, 0 \
-    }
-#define COUNT(shapes) (sizeof(shapes) / sizeof((shapes)[0]))
+#define SHAPE(name_, kind_, fields_) {name_, kind_, fields_, sizeof(fields_) / sizeof((fields_)[0])}
+#define BARE(name_, kind_)           {name_, kind_, NULL, 0}
+#define COUNT(shapes)                (sizeof(shapes) / sizeof((shapes)[0]))
 
 /* -------------------------------------------------------------------------------------- client to server */
 

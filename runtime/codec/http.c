@@ -341,7 +341,7 @@ static void put_hex(struct sink *s, uint64_t v)
     while (shift > 0 && v >> shift == 0)
         shift -= 4;
     for (;; shift -= 4) {
-        sink_byte(s, (uint8_t) "0123456789abcdef"[v >> shift & 15]);
+        sink_byte(s, (uint8_t)"0123456789abcdef"[v >> shift & 15]);
         if (shift == 0)
             break;
     }

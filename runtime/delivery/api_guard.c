@@ -152,7 +152,7 @@ bool api_guard_needs_mark(const struct origin *from, const struct message *m)
     /* A consumer's delivery needs no mark, because its ack reply subject identifies it. */
     bool needs = api_guard_is_unrequested(from) && !api_guard_is_inbox(m->subject) &&
                  !slice_starts(m->reply, SLICE_LIT("$JS.ACK."));
-    for (size_t i = 0; needs && i < sizeof servers_own / sizeof servers_own[0]; i++)
+    for (size_t i = 0; needs && i < countof(servers_own); i++)
         needs = !slice_starts(m->subject, slice_str(servers_own[i]));
     return needs;
 }

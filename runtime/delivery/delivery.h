@@ -21,6 +21,7 @@
 #define DELIVERY_DELIVERY_H
 
 #include "account/account.h"
+#include "base/array.h"
 #include "delivery/message.h"
 #include "delivery/pacing.h"
 #include "net/conn.h"

@@ -99,7 +99,7 @@ static void publish_local_metric(struct delivery *d, const struct latency *l, co
 {
     int64_t came = env_mono_ns(d->host->env), elapsed = came - l->began;
     struct client_info info = {.rtt = 0};
-    struct codec_out who = {.grow = delivery_text_grow};
+    SCOPED_OUT who = {.grow = delivery_text_grow};
     if (responder->client != NULL) {
         struct codec_json_writer w = codec_json_writer_on(&who);
         import_describe_client(d, responder->client, true, &info);
@@ -110,7 +110,6 @@ static void publish_local_metric(struct delivery *d, const struct latency *l, co
     m->system = info.rtt > 0 ? env_mono_ns(d->host->env) - came : 0;
     m->total = l->rtt + elapsed + m->system;
     latency_metric_send(d, l->exporter, l->subject, m);
-    free(who.ptr);
 }
 
 void latency_on_response(struct delivery *d, struct latency *l, const struct origin *responder, slice reply)

@@ -144,7 +144,7 @@ void import_note_unstored(struct delivery *d, struct account *responder, const s
 {
     const bool is_singleton = a->response == SHARE_SINGLETON;
     char hdr[sizeof MQTT_SYNCED_HEAD + sizeof SEALED_ID_PREFIX + SEALED_ID + 48], span[24] = "";
-    struct byte_buf to = {0};
+    SCOPED_BUF to = {0};
     struct message_sizes sizes;
     if (!is_singleton)
         snprintf(span, sizeof span, "-%" PRId64, is_last ? 0 : env_wall_ns(d->host->env) / SEALED_NOTE_SPAN);
@@ -159,5 +159,4 @@ void import_note_unstored(struct delivery *d, struct account *responder, const s
     if (!to.failed)
         delivery_publish_inside(d, &(struct origin){.from = FROM_INTERNAL},
                                 is_singleton ? a->requestor : responder, &note);
-    buf_free(&to);
 }

@@ -214,14 +214,13 @@ static bool send_dead_letter_to_leaf(struct delivery *d, struct origin *from, co
     return sent;
 }
 
-static bool forward_to_leaf(struct delivery *d, struct origin *from, struct account *a,
+static bool forward_to_leaf(struct delivery *d, struct origin *from, struct account *,
                             const struct delivery_frame *to, struct message *m)
 {
     struct shadow_peer *p = CONTAINER_OF(to->peer, struct shadow_peer, peer);
     const struct share *share = account_share(p->importer);
     struct message there = *m;
     struct stamped room;
-    (void)a;
     there.subject = local_subject(d, p->import, m->subject);
     if (there.subject.len == 0 || is_forwarded(d, p->importer, p->import, m, there.subject))
         return false;
@@ -244,10 +243,9 @@ static bool accepts(struct delivery *d, const struct delivery_peer *to, slice su
     return ops->accepts == NULL || ops->accepts(d, to->behind, local_subject(d, p->import, subject), queue);
 }
 
-static void survey_shadow(struct delivery *d, const struct origin *from, struct account *a,
+static void survey_shadow(struct delivery *d, const struct origin *from, struct account *,
                           const struct sub *sub, slice subject, struct survey *s)
 {
-    (void)a;
     if (delivery_kind(sub) == DELIVERY_LEAF) {
         const struct shadow_peer *p = (const struct shadow_peer *)sub->target;
         receivers_survey_peer(d, p->importer, p->peer.behind, local_subject(d, p->import, subject), s);
@@ -360,13 +358,12 @@ static bool put_overlap(slice a, slice b, struct codec_out *out)
 
 int import_stream_exporter_subject(const struct stream_import *im, slice asked, struct codec_out *out)
 {
-    struct codec_out overlap = {.grow = delivery_text_grow};
+    SCOPED_OUT overlap = {.grow = delivery_text_grow};
     bool some = put_overlap(asked, im->local, &overlap), had_memory = !some || codec_out_ok(&overlap);
     if (some && had_memory && im->transform != NULL)
         some = transform_undo(im->transform, codec_out_slice(&overlap), out);
     else if (some && had_memory)
         codec_out_put(out, im->same ? codec_out_slice(&overlap) : im->subject);
-    free(overlap.ptr);
     return had_memory && codec_out_ok(out) ? some : -ENOMEM;
 }
 
@@ -440,11 +437,9 @@ static void remove_unmarked_shadows(struct shadows *t, const struct sub *s, stru
 static bool ensure_shadow(struct shadows *t, struct account *a, struct stream_import *im, struct sub *s,
                           struct epoch_reader *r)
 {
-    struct codec_out subject = {.grow = delivery_text_grow};
+    SCOPED_OUT subject = {.grow = delivery_text_grow};
     int needed = keep_shadow(t, im, s) ? 0 : import_stream_exporter_subject(im, sub_subject(s), &subject);
-    bool ok = needed == 0 || (needed > 0 && add_shadow(t, a, im, s, codec_out_slice(&subject), r));
-    free(subject.ptr);
-    return ok;
+    return needed == 0 || (needed > 0 && add_shadow(t, a, im, s, codec_out_slice(&subject), r));
 }
 
 bool shadows_follow(struct shadows *t, struct account *a, struct sub *s, struct epoch_reader *r)

@@ -67,7 +67,7 @@ static void send_service_time(struct delivery *d, const struct origin *from, con
                               slice reply, int64_t elapsed)
 {
     struct account *system = accounts_system(accounts_now(d->host->imports->accounts));
-    struct codec_out who = {.grow = delivery_text_grow}, json = {.grow = delivery_text_grow};
+    SCOPED_OUT who = {.grow = delivery_text_grow}, json = {.grow = delivery_text_grow};
     struct codec_json_writer w = codec_json_writer_on(&who);
     struct client_info info;
     char start[TIME_TEXT_MAX], subject[sizeof LATENCY_REMOTE_SUBJECT - 1 + IMPORT_HASH_CHARS];
@@ -88,8 +88,6 @@ static void send_service_time(struct delivery *d, const struct origin *from, con
     codec_out_put(&to, slice_make(reply.ptr + REPLY_LEN + 1, IMPORT_HASH_CHARS));
     if (system != NULL && codec_out_ok(&who) && write_half(&h, &json))
         event_send(d, system, codec_out_slice(&to), &json);
-    free(who.ptr);
-    free(json.ptr);
 }
 
 void latency_remote_on_response(struct delivery *d, const struct origin *from, const struct account *a,
@@ -129,7 +127,7 @@ static void send_merged(struct delivery *d, struct account *exporter, struct hal
 /* Stores this half, or publishes the metric if the other half has arrived already. */
 static void store_or_merge_half(struct delivery *d, struct account *exporter, struct half *h)
 {
-    struct codec_out mine = {.grow = delivery_text_grow}, text = {.grow = delivery_text_grow};
+    SCOPED_OUT mine = {.grow = delivery_text_grow}, text = {.grow = delivery_text_grow};
     const struct reply_key key = {.account = exporter->id, .reply = h->reply};
     struct half other;
     void *room = NULL;
@@ -142,8 +140,6 @@ static void store_or_merge_half(struct delivery *d, struct account *exporter, st
             send_merged(d, exporter, &other, h);
     }
     free(room);
-    free(text.ptr);
-    free(mine.ptr);
 }
 
 void latency_remote_add_local(struct delivery *d, struct account *exporter, slice reply, slice subject,

@@ -70,7 +70,7 @@ struct message_run {
         slice payload; /* headers and data */
         slice size_text, hdr_text;
         size_t hdr_size;
-    } * items;
+    } *items;
     size_t count;
 };
 

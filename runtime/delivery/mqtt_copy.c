@@ -56,13 +56,11 @@ bool mqtt_copy_follows_mapping(const struct share *share, slice before, slice af
 {
     if (slice_eq(before, after))
         return true;
-    struct codec_out stored = {.grow = delivery_text_grow};
+    SCOPED_OUT stored = {.grow = delivery_text_grow};
     codec_out_put(&stored, STORED_PREFIX);
     codec_out_put(&stored, before);
-    bool follows = share != NULL && codec_out_ok(&stored) &&
-                   account_mappings_all(share->mappings, codec_out_slice(&stored), is_stored_form, &after);
-    free(stored.ptr);
-    return follows;
+    return share != NULL && codec_out_ok(&stored) &&
+           account_mappings_all(share->mappings, codec_out_slice(&stored), is_stored_form, &after);
 }
 
 /* Stored copies themselves, and the deliveries of consumers, which feed mirrors, keep their exact bytes. */
@@ -77,7 +75,7 @@ bool mqtt_copy_send_unannounced(struct delivery *d, struct origin *from, struct 
     const struct delivery_ops *ops = d->ops[to->peer->kind];
     if (is_from_store(m))
         return ops->send(d, from, a, to, m);
-    struct codec_out hdr = {.grow = delivery_text_grow};
+    SCOPED_OUT hdr = {.grow = delivery_text_grow};
     codec_out_put(&hdr, MQTT_COPY_HEAD);
     codec_out_byte(&hdr, ' ');
     codec_out_put(&hdr, slice_from(m->hdr, MQTT_COPY_HEAD.len));
@@ -88,6 +86,5 @@ bool mqtt_copy_send_unannounced(struct delivery *d, struct origin *from, struct 
     message_sizes(&changed, &sizes);
     bool sent = codec_out_ok(&hdr) && ops->send(d, from, a, to, &changed);
     body_drop(changed.body);
-    free(hdr.ptr);
     return sent;
 }

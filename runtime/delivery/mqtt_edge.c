@@ -4,13 +4,9 @@
 
 #include <stdlib.h>
 
-static enum delivery_verdict ignore(struct delivery_service *s, struct delivery *d, struct origin *from,
-                                    struct message *m)
+static enum delivery_verdict ignore(struct delivery_service *, struct delivery *, struct origin *,
+                                    struct message *)
 {
-    (void)s;
-    (void)d;
-    (void)from;
-    (void)m;
     return DELIVERY_NO;
 }
 

@@ -76,7 +76,7 @@ static bool is_kept(slice name, unsigned keeps)
 {
     static const char *const replaced[] = {"Nmqtt-Pub", "Nmqtt-Synced", "Nmqtt-From", "Nmqtt-Via",
                                            MQTT_IMPORTED};
-    for (size_t i = 0; i < sizeof replaced / sizeof replaced[0]; i++) {
+    for (size_t i = 0; i < countof(replaced); i++) {
         if (slice_eq_str(name, replaced[i]))
             return false;
     }

@@ -110,16 +110,13 @@ void msg_trace_egress(struct msg_trace *t, struct delivery *d, uint64_t cid, sli
 /* ---- receivers that a trace-only message skips ---- */
 
 /* The receiver is a part of the server, such as the JetStream API. */
-static enum delivery_verdict skip_delivery(struct delivery *d, struct origin *from, struct sub *sub,
-                                           struct message *m)
+static enum delivery_verdict skip_delivery(struct delivery *d, struct origin *, struct sub *,
+                                           struct message *)
 {
     if (d->trace->start.explains) {
         struct codec_json_writer w = add_event(d->trace, d, "midge_server");
         codec_json_object_end(&w);
     }
-    (void)from;
-    (void)sub;
-    (void)m;
     return DELIVERY_YES;
 }
 
@@ -161,7 +158,7 @@ static void add_peer_egress_event(struct msg_trace *t, struct delivery *d, const
 static bool send_hop(struct delivery *d, struct origin *from, struct account *a,
                      const struct delivery_frame *to, const struct message *whole, slice hop)
 {
-    struct codec_out hdr = {.grow = delivery_text_grow};
+    SCOPED_OUT hdr = {.grow = delivery_text_grow};
     struct message m = *whole;
     struct message_sizes sizes;
     codec_headers_set_unchecked(&hdr, whole->hdr, SLICE_LIT(MSG_TRACE_HOP), hop);
@@ -170,7 +167,6 @@ static bool send_hop(struct delivery *d, struct origin *from, struct account *a,
     message_sizes(&m, &sizes);
     bool sent = codec_out_ok(&hdr) && d->host->ops[to->peer->kind]->send(d, from, a, to, &m);
     body_drop(m.body);
-    free(hdr.ptr);
     return sent;
 }
 
@@ -178,7 +174,7 @@ static bool send_traced(struct delivery *d, struct origin *from, struct account 
                         const struct delivery_frame *to, struct message *m)
 {
     struct msg_trace *t = d->trace;
-    struct codec_out hop = {.grow = delivery_text_grow};
+    SCOPED_OUT hop = {.grow = delivery_text_grow};
     char number[16];
     int len = snprintf(number, sizeof number, "%u", ++t->hops);
     bool sent = false;
@@ -199,20 +195,16 @@ static bool send_traced(struct delivery *d, struct origin *from, struct account 
         error = to->peer->kind == DELIVERY_LEAF ? "Not delivered because publish denied for this subject"
                                                 : "Not delivered because client is closed";
     add_peer_egress_event(t, d, to->peer, a, codec_out_slice(&hop), error);
-    free(hop.ptr);
     return sent;
 }
 
 static const struct delivery_ops traced_peers = {.send = send_traced};
 
 /* The other server would name its receivers, so it gets nothing. */
-static bool note_peer(struct delivery *d, struct origin *from, struct account *a,
-                      const struct delivery_frame *to, struct message *m)
+static bool note_peer(struct delivery *d, struct origin *, struct account *, const struct delivery_frame *to,
+                      struct message *)
 {
     struct codec_json_writer w = add_event(d->trace, d, "eg");
-    (void)from;
-    (void)a;
-    (void)m;
     codec_json_put_int(&w, "kind", connection_kind_number(to->peer->kind));
     codec_json_object_end(&w);
     return true;
@@ -299,12 +291,11 @@ void msg_trace_take(struct msg_trace *t, struct delivery *d, struct codec_out *t
 
 void msg_trace_end(struct msg_trace *t, struct delivery *d)
 {
-    struct codec_out text = {.grow = delivery_text_grow};
+    SCOPED_OUT text = {.grow = delivery_text_grow};
     msg_trace_take(t, d, &text);
     if (t->rest != NULL)
         msg_trace_rest_end(t->rest, d, &text);
     else if (text.len > 0 && codec_out_ok(&text))
         event_send_with(d, t->start.account, t->start.dest, encoding_compress(t->start.encoding, &text),
                         &text);
-    free(text.ptr);
 }

@@ -14,7 +14,7 @@ void rehearsal_report(struct delivery_host *h, const struct rehearsal_finding *f
     const slice lists = permissions_json(f->permissions), user = slice_first(f->user, 128),
                 parts[] = {f->account->name, slice_first(lists, 256), f->user, f->key, slice_str(f->rule)};
     uint64_t hash = lists.len;
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
+    for (size_t i = 0; i < countof(parts); i++)
         hash = hash_bytes(parts[i], hash);
     const uint32_t mark = (uint32_t)(hash >> 32) | 1;
     atomic_fetch_add_explicit(&h->rehearsed, 1, memory_order_relaxed);

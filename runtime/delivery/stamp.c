@@ -121,7 +121,7 @@ struct message *stamp_imported(const struct share *s, struct message *m, const s
         return stamp_is_on(from) ? unchanged(m, room) : stamp_removed(m, room);
     if (from == NULL || !has_chosen_subject(s, m))
         return stamp_removed(m, room);
-    struct codec_out value = {.grow = delivery_text_grow};
+    SCOPED_OUT value = {.grow = delivery_text_grow};
     if ((stamp_is_chosen(from, before) || (m->shown.len > 0 && stamp_is_chosen(from, m->shown))) &&
         codec_headers_get_unchecked(m->hdr, SLICE_LIT(STAMP_HEADER), &earlier) && earlier.len > 0 &&
         codec_headers_value_is_valid(earlier)) {
@@ -133,7 +133,6 @@ struct message *stamp_imported(const struct share *s, struct message *m, const s
     codec_out_byte(&value, ')');
     unchanged(m, room);
     struct message *result = codec_out_ok(&value) ? with_value(m, codec_out_slice(&value), room) : NULL;
-    free(value.ptr);
     return result;
 }
 

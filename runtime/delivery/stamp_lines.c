@@ -1,5 +1,6 @@
 #include "delivery/stamp_lines.h"
 
+#include "base/array.h"
 #include "base/must.h"
 #include "codec/bytes.h"
 
@@ -83,7 +84,7 @@ static size_t wide_space_len(slice text)
     static const char *const spaces[] = {"\xc2\x85",     "\xc2\xa0",     "\xe1\x9a\x80",
                                          "\xe2\x80\xa8", "\xe2\x80\xa9", "\xe2\x80\xaf",
                                          "\xe2\x81\x9f", "\xe3\x80\x80", "\xef\xbb\xbf"};
-    for (size_t i = 0; i < sizeof spaces / sizeof spaces[0]; i++) {
+    for (size_t i = 0; i < countof(spaces); i++) {
         if (slice_starts(text, slice_str(spaces[i])))
             return strlen(spaces[i]);
     }

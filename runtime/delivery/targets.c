@@ -241,7 +241,7 @@ bool targets_allow_site(struct targets_check *c, slice hdr)
     const slice parts[] = {SLICE_LIT("$JS."), domain,  SLICE_LIT(".API.CONSUMER.REDRIVE."), stream,
                            SLICE_LIT("."),    consumer};
     struct codec_out out = codec_out_on(text, sizeof text);
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
+    for (size_t i = 0; i < countof(parts); i++)
         codec_out_put(&out, parts[i]);
     if (!codec_out_ok(&out))
         return targets_refuse(c, "dead letter of domain", domain, "its names are too long");

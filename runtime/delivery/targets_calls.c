@@ -31,7 +31,7 @@ static const struct call_row *row_of(slice text, bool with_gets)
     if (!with_gets && !slice_starts(text, SLICE_LIT(".STREAM.")) &&
         (!slice_starts(text, SLICE_LIT(".CONSUMER.")) || slice_starts(text, SLICE_LIT(NEXT))))
         return NULL;
-    for (size_t i = with_gets ? 0 : READING_CALLS; i < sizeof calls / sizeof calls[0]; i++) {
+    for (size_t i = with_gets ? 0 : READING_CALLS; i < countof(calls); i++) {
         if (slice_starts(text, slice_str(calls[i].name)))
             return &calls[i];
     }
@@ -173,14 +173,13 @@ static bool judge_next(struct targets_check *c, const struct message *m, slice a
 
 bool targets_allow_request(struct targets_check *c, const struct message *m)
 {
-    struct codec_out copy = {.grow = delivery_text_grow};
+    SCOPED_OUT copy = {.grow = delivery_text_grow};
     struct found f = {.copy = &copy, .with_gets = c->principal->denies_reading && c->leaf_subject.len == 0};
     const slice subject = reply_prefix_strip(m->subject);
     const bool allowed =
         m->reply.len > 0 && targets_asks_for_next(m->data) && slice_starts(subject, SLICE_LIT("$JS.ACK."))
             ? judge_next(c, m, subject)
             : !find_call(c->delivery, c->principal->account, m->subject, &f) || judge(c, m, &f);
-    free(copy.ptr);
     c->is_answerable = !allowed && m->reply.len > 0;
     return allowed;
 }
@@ -190,13 +189,12 @@ static bool under_a_prefix(const struct targets_check *c, const struct targets_c
                            bool (*holds)(const struct permissions *, slice pattern))
 {
     bool allowed = false;
-    for (size_t i = 0; !allowed && i < sizeof request->prefixes / sizeof request->prefixes[0]; i++) {
-        struct codec_out pattern = {.grow = delivery_text_grow};
+    for (size_t i = 0; !allowed && i < countof(request->prefixes); i++) {
+        SCOPED_OUT pattern = {.grow = delivery_text_grow};
         codec_out_put(&pattern, request->prefixes[i]);
         codec_out_put(&pattern, call);
         allowed = codec_out_ok(&pattern) && codec_subject_is_valid(codec_out_slice(&pattern)) &&
                   holds(c->permissions, codec_out_slice(&pattern));
-        free(pattern.ptr);
     }
     return allowed;
 }

@@ -102,7 +102,7 @@ bool targets_is_servers_inbox(slice subject)
 {
     static const char *const prefixes[] = {"$JS.ACK.", "_R_.",       "$JSC.R.",    "$JS.S.",        "$JS.M.",
                                            "$JS.FC.",  "$MQTT.JSA.", "$MQTT.sub.", "$MQTT.deliver."};
-    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+    for (size_t i = 0; i < countof(prefixes); i++) {
         if (slice_starts(subject, slice_str(prefixes[i])))
             return true;
     }

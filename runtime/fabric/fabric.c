@@ -175,10 +175,9 @@ static void make_cluster_name(struct fabric *f)
     f->cluster[sizeof random] = '\0';
 }
 
-static void on_accept_error(int err, int sleep_ms, void *ctx)
+static void on_accept_error(int err, int, void *ctx)
 {
     struct fabric *f = ctx;
-    (void)sleep_ms;
     log_limited_key(f->options.params.log, LOG_ERR, SLICE_LIT("route accept"),
                     "Temporary Route Accept Error: %s", strerror(-err));
 }

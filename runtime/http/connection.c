@@ -333,9 +333,8 @@ static void last_words(struct client *c, enum close_reason why)
         websocket_drain(h->listener, &c->conn);
 }
 
-static void on_leaving(struct client *c, enum close_reason why)
+static void on_leaving(struct client *c, enum close_reason)
 {
-    (void)why;
     http_close_inbox(c);
 }
 

@@ -267,14 +267,12 @@ void http_close_inbox(struct client *c)
 
 /* Returns whether the servers themselves serve the subject. The keys and chunks of a bucket in another domain
  * are data, although their subjects begin with "$JS.". */
-static bool is_of_servers(void *ctx, struct account *a, slice subject)
+static bool is_of_servers(void *, struct account *, slice subject)
 {
     static const char *const first_tokens[] = {"$SYS", "$MQTT", "$NRG", "$JSC", "_GR_", "$GR", "_R_"};
     slice rest = subject, first;
-    (void)ctx;
-    (void)a;
     codec_subject_token(&rest, &first);
-    for (size_t i = 0; i < sizeof first_tokens / sizeof first_tokens[0]; i++) {
+    for (size_t i = 0; i < countof(first_tokens); i++) {
         if (slice_eq_str(first, first_tokens[i]))
             return true;
     }

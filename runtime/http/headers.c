@@ -1,5 +1,6 @@
 #include "http/headers.h"
 
+#include "base/array.h"
 #include "base/letter_case.h"
 #include "codec/bytes.h"
 
@@ -48,11 +49,11 @@ const char *http_headers_objection_to_passing(slice entry)
         return "is not the name of a header";
     if (memchr(name.ptr, '*', name.len) != NULL)
         return "has a wildcard, which may stand only after a prefix";
-    for (size_t i = 0; i < sizeof credentials / sizeof credentials[0]; i++) {
+    for (size_t i = 0; i < countof(credentials); i++) {
         if (prefix.len > 0 ? begins_with(slice_str(credentials[i]), prefix) : is(name, credentials[i]))
             return "holds credentials";
     }
-    for (size_t i = 0; i < sizeof own_prefixes / sizeof own_prefixes[0]; i++) {
+    for (size_t i = 0; i < countof(own_prefixes); i++) {
         const slice own = slice_str(own_prefixes[i]);
         if (begins_with(name, own) || (prefix.len > 0 && begins_with(own, prefix)))
             return "is the server's own";
@@ -203,7 +204,7 @@ void http_headers_end(struct http_headers *h, slice account, slice user, size_t 
         const slice parts[] = {account, user, slice_make(message->ptr, subject_len),
                                is_cloud_event ? h->event_source : SLICE_EMPTY};
         uint8_t scope[SCOPE_TEXT];
-        write_scope(parts, sizeof parts / sizeof parts[0], scope);
+        write_scope(parts, countof(parts), scope);
         put_name(h, name, name, message);
         codec_out_put(message, slice_make(scope, sizeof scope));
         codec_out_byte(message, ':');

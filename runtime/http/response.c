@@ -29,7 +29,7 @@ static const char *reason_phrase(int status)
                    {502, "Bad Gateway"},
                    {503, "Service Unavailable"},
                    {504, "Gateway Timeout"}};
-    for (size_t i = 0; i < sizeof phrases / sizeof phrases[0]; i++) {
+    for (size_t i = 0; i < countof(phrases); i++) {
         if (phrases[i].status == status)
             return phrases[i].text;
     }

@@ -90,10 +90,9 @@ slice claims_id_of(slice key, struct codec_arena *arena)
 
 /* ---- custom parsers ---- */
 
-static bool read_export_type(slice value, void *member, struct codec_arena *arena)
+static bool read_export_type(slice value, void *member, struct codec_arena *)
 {
     enum claim_share *type = member;
-    (void)arena;
     *type = slice_eq_str(value, "\"stream\"")    ? CLAIM_STREAM
             : slice_eq_str(value, "\"service\"") ? CLAIM_SERVICE
                                                  : 0;
@@ -172,12 +171,11 @@ static bool read_sources(slice value, void *member, struct codec_arena *arena)
 }
 
 /* Parses a sampling rate: a percentage, or "headers", which is stored as 0. */
-static bool read_sampling(slice value, void *member, struct codec_arena *arena)
+static bool read_sampling(slice value, void *member, struct codec_arena *)
 {
     struct codec_json json;
     struct codec_json_token tok;
     int64_t *sampling = member;
-    (void)arena;
     codec_json_init(&json, value);
     enum codec_json_event e = codec_json_next(&json, &tok);
     if (e == CODEC_JSON_NUMBER)
@@ -190,17 +188,22 @@ static bool read_sampling(slice value, void *member, struct codec_arena *arena)
 
 #define TABLE(name, go, T, rows)  const struct codec_json_table name = CODEC_JSON_TABLE(go, T, rows)
 #define ROW(T, member, key, type) CODEC_JSON_FIELD(T, member, key, CODEC_JSON_T_##type, 0)
-#define ROW_CUSTOM(T, member, key, fn, words)                                                             \
-    {                                                                                                     \
-        .name = (key), .name_len = sizeof(key) - 1, .type = CODEC_JSON_T_CUSTOM,                          \
-        .offset = offsetof(T, member), .size = sizeof(((T *)0)->member), .read = (fn), .refusal = (words) \
-    }
+#define ROW_CUSTOM(T, member, key, fn, words) \
+    {.name = (key),                           \
+     .name_len = sizeof(key) - 1,             \
+     .type = CODEC_JSON_T_CUSTOM,             \
+     .offset = offsetof(T, member),           \
+     .size = sizeof(((T *)0)->member),        \
+     .read = (fn),                            \
+     .refusal = (words)}
 /* A row for a nested object without a presence flag. An absent object stays empty. */
-#define ROW_OBJECT(T, member, key, tab)                                                 \
-    {                                                                                   \
-        .name = (key), .name_len = sizeof(key) - 1, .type = CODEC_JSON_T_OBJECT,        \
-        .offset = offsetof(T, member), .size = sizeof(((T *)0)->member), .table = (tab) \
-    }
+#define ROW_OBJECT(T, member, key, tab) \
+    {.name = (key),                     \
+     .name_len = sizeof(key) - 1,       \
+     .type = CODEC_JSON_T_OBJECT,       \
+     .offset = offsetof(T, member),     \
+     .size = sizeof(((T *)0)->member),  \
+     .table = (tab)}
 
 static const struct codec_json_field rules_rows[] = {ROW(struct claim_rules, allow, "allow", STRINGS),
                                                      ROW(struct claim_rules, deny, "deny", STRINGS)};
@@ -372,9 +375,8 @@ static bool read_signers(slice value, void *member, struct codec_arena *arena)
     return true;
 }
 
-static void put_signers_error(struct codec_out *out, slice value)
+static void put_signers_error(struct codec_out *out, slice)
 {
-    (void)value;
     codec_out_put(out, SLICE_LIT("unknown signing key scope"));
 }
 

@@ -3,6 +3,7 @@
  * A token is one block: the struct, the decoded claims that its strings point into, and an arena for arrays
  * and unescaped strings. The arena's size is found by parsing with a guessed size, and again if the guess was
  * wrong. */
+#include "base/array.h"
 #include "identity/jwt.h"
 #include "codec/bytes.h"
 
@@ -228,7 +229,7 @@ static const struct {
      {CODEC_NKEY_ACCOUNT, CODEC_NKEY_ACCOUNT},
      "account"},
 };
-enum { KINDS = sizeof kinds / sizeof kinds[0] };
+enum { KINDS = countof(kinds) };
 
 static void *claims_of(struct jwt *t)
 {

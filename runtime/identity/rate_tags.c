@@ -1,3 +1,4 @@
+#include "base/array.h"
 #include "identity/rate_tags.h"
 
 #include <strings.h>
@@ -24,7 +25,7 @@ static bool read_number(slice s, int64_t *out)
     for (; digits < s.len && s.ptr[digits] >= '0' && s.ptr[digits] <= '9' && n <= RATE_LIMIT_MAX; digits++)
         n = n * 10 + (s.ptr[digits] - '0');
     s = slice_from(s, digits);
-    for (size_t i = 0; factor == 1 && i < sizeof units / sizeof units[0]; i++)
+    for (size_t i = 0; factor == 1 && i < countof(units); i++)
         factor = take_prefix(&s, units[i].name) ? units[i].factor : 1;
     if (digits == 0 || s.len > 0 || n > RATE_LIMIT_MAX / factor)
         return false;

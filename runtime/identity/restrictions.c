@@ -1,5 +1,6 @@
 #include "identity/restrictions.h"
 
+#include "base/array.h"
 #include "base/timestamp.h"
 #include "base/zone.h"
 
@@ -76,7 +77,7 @@ bool restriction_is_private_address(const char *address)
     static const char *const networks[] = {"127.0.0.0/8",    "10.0.0.0/8",    "172.16.0.0/12",
                                            "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16",
                                            "::1/128",        "fc00::/7",      "fe80::/10"};
-    for (size_t i = 0; i < sizeof networks / sizeof networks[0]; i++) {
+    for (size_t i = 0; i < countof(networks); i++) {
         slice network = slice_str(networks[i]);
         if (restriction_allows_address(&(struct codec_json_strings){&network, 1}, address))
             return true;

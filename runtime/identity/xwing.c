@@ -6,6 +6,7 @@
  */
 #include "identity/xwing_private.h"
 
+#include "base/array.h"
 #include "identity/nkey.h"
 #include "identity/nkey_private.h"
 #include "identity/xkey.h"
@@ -128,7 +129,7 @@ static bool schedule(struct session *s, const uint8_t head[HEAD], const struct n
     const slice combined[] = {slice_make(s->kem, HASH), slice_make(s->curve, CURVE),
                               slice_make(head + HEAD - CURVE, CURVE),
                               slice_make(recipient->raw + KEM_KEY, CURVE), SLICE_LIT("\\.//^\\")};
-    for (size_t i = 0; i < sizeof combined / sizeof combined[0]; i++)
+    for (size_t i = 0; i < countof(combined); i++)
         codec_out_put(&text, combined[i]);
     bool ok = EVP_Digest(room, text.len, chain[0], NULL, EVP_sha3_256(), NULL) == 1 &&
               nkey_digest(sender, digests[0]) == HASH && nkey_digest(recipient, digests[1]) == HASH;

@@ -121,9 +121,8 @@ static void page_each(const struct dirhash_page *p, void (*fn)(void *, uint64_t)
     }
 }
 
-static void prefetch_entry(void *ctx, uint64_t entry)
+static void prefetch_entry(void *, uint64_t entry)
 {
-    (void)ctx;
     prefetch((const void *)(uintptr_t)entry);
 }
 

@@ -80,7 +80,7 @@ struct sublist_scratch {
     struct chain { /* parts of each group of the result */
         uint32_t first, last;
         uint64_t hash;
-    } * chains;
+    } *chains;
     uint32_t chain_cap;
     uint32_t *index; /* hash table of groups, index + 1; a base/table.h would allocate for each message */
     uint32_t index_cap;

@@ -245,9 +245,8 @@ void word_retire(uint64_t word, struct epoch_reader *r)
         epoch_retire(r, &word_set(word)->dead, node_free);
 }
 
-static void free_sub(void *ctx, struct sub *s)
+static void free_sub(void *, struct sub *s)
 {
-    (void)ctx;
     sub_free(s);
 }
 

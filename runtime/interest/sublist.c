@@ -70,9 +70,8 @@ struct sublist *sublist_new(const struct sublist_options *opt)
     return sl;
 }
 
-static void free_word(void *ctx, uint64_t word)
+static void free_word(void *, uint64_t word)
 {
-    (void)ctx;
     word_free(word);
 }
 

@@ -258,9 +258,8 @@ bool tree_each(const struct tree *t, uint64_t *next, void (*fn)(void *, uint64_t
 
 /* ---- the end ---- */
 
-static void free_node(void *ctx, uint64_t entry)
+static void free_node(void *, uint64_t entry)
 {
-    (void)ctx;
     for (struct tree_node *n = node_of_entry(entry), *star; n != NULL; n = star) {
         struct tree_node *gt = node_of(&n->gt);
         star = node_of(&n->star);

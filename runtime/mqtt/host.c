@@ -37,15 +37,13 @@ static bool domain_has_store(struct delivery *d, struct account *a)
 
 /* [any loop] Takes a stored copy of an account without a hook. On a server without MQTT, the first one starts
  * the account's relay. Any other server has not started that yet, and leaves the retries to the publisher. */
-static bool relay_copy(struct delivery *d, struct origin *from, struct account *account,
-                       const struct delivery_frame *to, struct message *m)
+static bool relay_copy(struct delivery *d, struct origin *, struct account *account,
+                       const struct delivery_frame *, struct message *m)
 {
     struct mqtt_host *h = CONTAINER_OF((struct delivery_ops *)(uintptr_t)d->host->ops[DELIVERY_MQTT],
                                        struct mqtt_host, relay_ops);
     const struct mqtt_relay_copy *copy = CONTAINER_OF(m, struct mqtt_relay_copy, message);
     struct mqtt_account *a = mqtt_first_account(h);
-    (void)from;
-    (void)to;
     if (!h->only_relays && copy->held == NULL)
         return false;
     while (a != NULL && a->account != account)
@@ -110,9 +108,8 @@ void mqtt_host_free(struct mqtt_host *h, struct epoch_reader *r)
 }
 
 /* Ignores the result. After a failure, the first login tries again and reports the error. */
-static void on_prepared(void *ctx)
+static void on_prepared(void *)
 {
-    (void)ctx;
 }
 
 static void prepare(void *ctx)

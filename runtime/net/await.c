@@ -58,11 +58,10 @@ static void check(void *ctx)
         net_arm(a->here, &a->timer, a->here->now + CHECK_EVERY_NS, check, a);
 }
 
-static void probe_returned(struct net_task *task, struct net_loop *l)
+static void probe_returned(struct net_task *task, struct net_loop *)
 {
     struct probe *p = CONTAINER_OF(task, struct probe, task);
     struct await *a = p->await;
-    (void)l;
     p->returned = true;
     a->out--;
     if (a->done != NULL && only_stalled_loops_remain(a))
@@ -71,9 +70,8 @@ static void probe_returned(struct net_task *task, struct net_loop *l)
         free(a);
 }
 
-static void probe_arrived(struct net_task *task, struct net_loop *l)
+static void probe_arrived(struct net_task *task, struct net_loop *)
 {
-    (void)l;
     task->fn = probe_returned;
     net_post(CONTAINER_OF(task, struct probe, task)->await->here, task);
 }

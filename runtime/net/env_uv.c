@@ -116,25 +116,22 @@ static int64_t read_clock(clockid_t id)
     return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
 }
 
-static int64_t real_wall_ns(struct env *e)
+static int64_t real_wall_ns(struct env *)
 {
-    (void)e;
     return read_clock(CLOCK_REALTIME);
 }
 
-static int64_t real_mono_ns(struct env *e)
+static int64_t real_mono_ns(struct env *)
 {
-    (void)e;
     return read_clock(CLOCK_MONOTONIC);
 }
 
 /* Few bytes come from what the thread has fetched before: each connection needs some three times. Nothing is
  * given twice, nor stays in memory. */
-static void real_random(struct env *e, void *buf, size_t len)
+static void real_random(struct env *, void *buf, size_t len)
 {
     static _Thread_local uint8_t ahead[256];
     static _Thread_local size_t left;
-    (void)e;
     if (len > sizeof ahead / 4) {
         entropy_fill(buf, len);
         return;
@@ -180,11 +177,9 @@ static void take_wakeup(struct real_loop *l)
         stop_now(l);
 }
 
-static void on_wake(uv_poll_t *p, int status, int events)
+static void on_wake(uv_poll_t *p, int, int)
 {
     struct real_loop *l = p->data;
-    (void)status;
-    (void)events;
     wakeup_clear_event(&l->wakeup, uv_backend_fd(&l->uv));
     take_wakeup(l);
 }
@@ -426,10 +421,8 @@ static void real_loop_free(struct env_loop *l)
 
 /* ---- listeners ---- */
 
-static void on_acceptable(uv_poll_t *p, int status, int events)
+static void on_acceptable(uv_poll_t *p, int, int)
 {
-    (void)status;
-    (void)events;
     struct real_listener *s = p->data;
     s->acceptable(s->ctx);
 }
@@ -616,9 +609,8 @@ static struct real_pipe *pipe_of(struct env_pipe *p)
     return CONTAINER_OF(p, struct real_pipe, base);
 }
 
-static int real_connect(struct env *e, const struct env_addr *a, struct env_pipe **out)
+static int real_connect(struct env *, const struct env_addr *a, struct env_pipe **out)
 {
-    (void)e;
     int fd = socket(a->sa.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return -errno;
@@ -930,9 +922,8 @@ static int resolve_zone(const char *host, const char *zone, struct env_addr *out
     return 1;
 }
 
-static int real_resolve(struct env *e, const char *host, struct env_addr *out, int max)
+static int real_resolve(struct env *, const char *host, struct env_addr *out, int max)
 {
-    (void)e;
     const char *zone = strchr(host, '%');
     if (zone != NULL && max > 0)
         return resolve_zone(host, zone, out);
@@ -969,10 +960,9 @@ static int64_t ns_of(const struct timeval *t)
     return (int64_t)t->tv_sec * 1000000000 + (int64_t)t->tv_usec * 1000;
 }
 
-static void real_usage(struct env *e, struct env_usage *out)
+static void real_usage(struct env *, struct env_usage *out)
 {
     struct rusage r;
-    (void)e;
     getrusage(RUSAGE_SELF, &r);
     *out =
         (struct env_usage){.cpu_ns = ns_of(&r.ru_utime) + ns_of(&r.ru_stime), .resident = resident_bytes()};

@@ -193,10 +193,9 @@ static void abort_on_blocking(struct blocking_policy *policy, const char *what)
 }
 
 /* A worker owns no outbox, so this runs no handler of the caller's loop. */
-static void flush_before_blocking(struct blocking_policy *policy, const char *what)
+static void flush_before_blocking(struct blocking_policy *policy, const char *)
 {
     struct net_loop *l = loop_of_policy(policy);
-    (void)what;
     if (l->reader.online)
         atomic_store_explicit(&l->busy_since, l->now, memory_order_relaxed);
     if (l->touched.mail != NULL)
@@ -379,9 +378,8 @@ void net_conn_gone(struct net_loop *l)
         env_loop_stop(l->el);
 }
 
-static void begin_stop(struct net_task *task, struct net_loop *l)
+static void begin_stop(struct net_task *, struct net_loop *l)
 {
-    (void)task;
     struct net_conn *next;
     l->stopping = true;
     for (struct net_conn *c = l->conns; c != NULL; c = next) {

@@ -36,9 +36,8 @@ static void run_owner_callback(struct mailbox *m)
         m->run(m);
 }
 
-static void run_task(struct net_task *task, struct net_loop *l)
+static void run_task(struct net_task *task, struct net_loop *)
 {
-    (void)l;
     run_owner_callback(CONTAINER_OF(task, struct mailbox, task));
 }
 

@@ -75,11 +75,8 @@ static int bio_write(BIO *b, const char *buf, int len)
     return n < 0 ? -1 : (int)n;
 }
 
-static long bio_ctrl(BIO *b, int cmd, long num, void *ptr)
+static long bio_ctrl(BIO *, int cmd, long, void *)
 {
-    (void)b;
-    (void)num;
-    (void)ptr;
     return cmd == BIO_CTRL_FLUSH ? 1 : 0;
 }
 

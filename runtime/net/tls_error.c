@@ -1,4 +1,5 @@
 /* TLS error messages in the words of Go's library, which operators know and search for. */
+#include "base/array.h"
 #include "net/tls_private.h"
 
 #include <openssl/err.h>
@@ -46,7 +47,7 @@ static const struct {
 
 static const char *go_text(int reason)
 {
-    for (size_t i = 0; i < sizeof local / sizeof local[0]; i++) {
+    for (size_t i = 0; i < countof(local); i++) {
         if (local[i].reason == reason)
             return local[i].text;
     }
@@ -59,7 +60,7 @@ void net_tls_last_error(char *err, size_t size, const char *fallback)
     int reason = ERR_GET_REASON(e), alert = reason - SSL_AD_REASON_OFFSET;
     bool from_tls = ERR_GET_LIB(e) == ERR_LIB_SSL;
     const char *text = from_tls ? go_text(reason) : NULL;
-    if (from_tls && alert >= 0 && alert < (int)(sizeof alerts / sizeof alerts[0]) && alerts[alert] != NULL) {
+    if (from_tls && alert >= 0 && alert < (int)(countof(alerts)) && alerts[alert] != NULL) {
         snprintf(err, size, "remote error: tls: %s", alerts[alert]);
     } else {
         if (text == NULL && e != 0)

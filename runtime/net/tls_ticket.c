@@ -27,11 +27,10 @@ static bool narrow_validity(struct validity *v, const X509 *cert)
 }
 
 /* A resumed session has no chain, and passes the period of its own ticket on to the next one. */
-static int on_new_ticket(SSL *ssl, void *arg)
+static int on_new_ticket(SSL *ssl, void *)
 {
     const STACK_OF(X509) *chain = SSL_get0_verified_chain(ssl);
     struct validity v = {INT64_MIN, INT64_MAX};
-    (void)arg;
     if (SSL_session_reused(ssl) == 1 || sk_X509_num(chain) <= 0)
         return 1;
     for (int i = 0; i < sk_X509_num(chain); i++) {
@@ -52,13 +51,10 @@ static bool is_valid(SSL_SESSION *session, int64_t now)
     return v.from <= now && now < v.until;
 }
 
-static SSL_TICKET_RETURN on_ticket(SSL *ssl, SSL_SESSION *session, const unsigned char *key_name,
-                                   size_t key_name_len, SSL_TICKET_STATUS status, void *arg)
+static SSL_TICKET_RETURN on_ticket(SSL *ssl, SSL_SESSION *session, const unsigned char *, size_t,
+                                   SSL_TICKET_STATUS status, void *)
 {
     const struct net_tls *t = SSL_get_app_data(ssl);
-    (void)key_name;
-    (void)key_name_len;
-    (void)arg;
     if ((status != SSL_TICKET_SUCCESS && status != SSL_TICKET_SUCCESS_RENEW) ||
         !is_valid(session, env_wall_ns(t->transport.env) / NS_PER_SECOND))
         return SSL_TICKET_RETURN_IGNORE_RENEW;

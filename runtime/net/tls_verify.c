@@ -389,9 +389,8 @@ bool tls_verify_peer(struct net_tls *t, X509_STORE_CTX *store)
 }
 
 /* OpenSSL calls this instead of its own verification. */
-static int on_verify_certificate(X509_STORE_CTX *store, void *arg)
+static int on_verify_certificate(X509_STORE_CTX *store, void *)
 {
-    (void)arg;
     const SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
     return tls_verify_peer(SSL_get_app_data(ssl), store);
 }

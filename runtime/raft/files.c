@@ -1,5 +1,6 @@
 #include "raft/files.h"
 
+#include "base/array.h"
 #include "base/sync_exemption.h"
 #include "raft/bug.h"
 #include "store/files.h"
@@ -196,7 +197,7 @@ int raft_files_create(struct raft_files *f, struct disk *disk, const char *dir, 
                  {JOURNAL_WRITE, "tav.idx"}};
     if (!init(f, disk, dir, group))
         return -ENAMETOOLONG;
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+    for (size_t i = 0; i < countof(names); i++)
         storage_edits_add(&f->edits, names[i].kind, dir, names[i].name, 0, SLICE_EMPTY);
     int rc = f->edits.error;
     for (size_t i = 0; rc == 0 && i < f->edits.count; i++) {
@@ -482,7 +483,7 @@ static int open_named(const struct raft_files *f, const char *name, int flags, s
 int raft_files_prepare_journal(struct raft_files *f)
 {
     static const char *const names[] = {"promise.idx", "tav.idx"};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         struct disk_file *file;
         int rc = open_named(f, names[i], DISK_WRITE | DISK_CREATE, &file);
         if (rc != 0)
@@ -803,13 +804,12 @@ int raft_files_draft_snapshot(const struct raft_files *f, const struct raft_snap
                               struct raft_snapshot_draft *out)
 {
     struct raft_snapshot_file stored = *s;
-    struct byte_buf sealed = {0};
+    SCOPED_BUF sealed = {0};
     int rc = f->keys != NULL ? raft_snapshot_seal(f->keys, s->data, &sealed) : 0;
     if (sealed.len > 0)
         stored.data = buf_view(&sealed);
     if (rc == 0)
         rc = encode_snapshot(f, &stored, out);
-    buf_free(&sealed);
     return rc;
 }
 

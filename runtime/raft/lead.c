@@ -1,4 +1,5 @@
 /* The leader's own work: taking proposals, sending, counting acknowledgements. */
+#include "base/array.h"
 #include "raft/raft_private.h"
 
 #include <midge/raft.h>
@@ -163,7 +164,7 @@ static uint64_t agreed(const struct raft *r, uint32_t quorum, bool members_only)
     sorted[0] = 0;
     if (!members_only || raft_is_member(r, r->cfg.id))
         insert(sorted, n++, own_match(r));
-    for (size_t i = 0; i < r->peer_count && n < sizeof sorted / sizeof *sorted; i++) {
+    for (size_t i = 0; i < r->peer_count && n < countof(sorted); i++) {
         if (!members_only || raft_is_member(r, r->peers[i].id) || RAFT_BUG(RAFT_BUG_COUNT_NON_MEMBERS))
             insert(sorted, n++, r->peers[i].match);
     }

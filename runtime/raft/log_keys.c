@@ -52,7 +52,7 @@ int raft_log_keyring_load(const struct raft_log_keyring *k, struct disk *disk, c
                           uint32_t block, struct raft_block_key *out)
 {
     char text[512];
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     bool foreign = false;
     *out = (struct raft_block_key){0};
     enum store_rc rc = files_read(disk, path, CRYPT_KEY_FILE_MAX, &file);
@@ -64,7 +64,6 @@ int raft_log_keyring_load(const struct raft_log_keyring *k, struct disk *disk, c
         out->encrypted = true;
         out->read_only = foreign;
     }
-    buf_free(&file);
     return files_errno(rc);
 }
 

@@ -81,14 +81,12 @@ static int memory_read(struct raft_log *base, uint64_t index, slice *body)
     return 0;
 }
 
-static void memory_sync_begin(struct raft_log *base)
+static void memory_sync_begin(struct raft_log *)
 {
-    (void)base;
 }
 
-static int memory_sync_run(struct raft_log *base)
+static int memory_sync_run(struct raft_log *)
 {
-    (void)base;
     return 0;
 }
 

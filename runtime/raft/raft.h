@@ -46,26 +46,26 @@
 #define RAFT_GONE_GRACE        (2 * RAFT_S) /* a peer whose connection has ended counts for so long */
 #define RAFT_CATCHUP_STALL     (2 * RAFT_S)
 #define RAFT_LIVE              (3 * RAFT_S) /* heard within: a live peer */
-#define RAFT_LAG_MAX           (3 * RAFT_S) /* from the commit of an entry until it is processed; see `keeps_pace` */
-#define RAFT_REJOIN_AFTER      (300 * RAFT_S) /* unmanaged groups: a removed peer stays out so long */
-#define RAFT_RESCUE_LASTS      (300 * RAFT_S)
-#define RAFT_CATCHUP_WINDOW    (UINT64_C(2) << 20)
-#define RAFT_BATCH_BYTES       (256u << 10)
-#define RAFT_BATCH_ENTRIES     4096u
-#define RAFT_OVERRUN_ENTRIES   100000u
-#define RAFT_OVERRUN_BYTES     (UINT64_C(1) << 30)
-#define RAFT_RESUME_ENTRIES    10000u
-#define RAFT_RESUME_BYTES      (UINT64_C(128) << 20)
-#define RAFT_PEERS_MAX         1024u /* members of a group */
-#define RAFT_HELD_MAX          65536u /* messages that wait for the disk; more are dropped (the peer asks again) */
-#define RAFT_WRITTEN_MAX       128u /* uncommitted indexes above which there is no RAFT_NOTE_WRITTEN */
-#define RAFT_FIRM_FOR          (100 * RAFT_MS) /* a firm receipt counts so long, and allows so slow an fsync */
-#define RAFT_SYNC_DEFERRAL     (10 * RAFT_MS)  /* the longest delay of an fsync that nothing waits for */
-#define RAFT_ASSIGNED_MAX      10u             /* servers of a stream or consumer, also during a move */
-#define RAFT_OTHERS_MAX        7u
-#define RAFT_INBOX_LEN         8
-#define RAFT_APPEND_MAX        ((32u << 20) - 64) /* bytes of an append entry: a record of the log has 32 MiB */
-#define RAFT_DATA_MAX          (31u << 20) /* bytes of an entry: with a batch before it it still fits */
+#define RAFT_LAG_MAX (3 * RAFT_S) /* from the commit of an entry until it is processed; see `keeps_pace` */
+#define RAFT_REJOIN_AFTER    (300 * RAFT_S) /* unmanaged groups: a removed peer stays out so long */
+#define RAFT_RESCUE_LASTS    (300 * RAFT_S)
+#define RAFT_CATCHUP_WINDOW  (UINT64_C(2) << 20)
+#define RAFT_BATCH_BYTES     (256u << 10)
+#define RAFT_BATCH_ENTRIES   4096u
+#define RAFT_OVERRUN_ENTRIES 100000u
+#define RAFT_OVERRUN_BYTES   (UINT64_C(1) << 30)
+#define RAFT_RESUME_ENTRIES  10000u
+#define RAFT_RESUME_BYTES    (UINT64_C(128) << 20)
+#define RAFT_PEERS_MAX       1024u /* members of a group */
+#define RAFT_HELD_MAX    65536u /* messages that wait for the disk; more are dropped (the peer asks again) */
+#define RAFT_WRITTEN_MAX 128u   /* uncommitted indexes above which there is no RAFT_NOTE_WRITTEN */
+#define RAFT_FIRM_FOR    (100 * RAFT_MS)  /* a firm receipt counts so long, and allows so slow an fsync */
+#define RAFT_SYNC_DEFERRAL (10 * RAFT_MS) /* the longest delay of an fsync that nothing waits for */
+#define RAFT_ASSIGNED_MAX  10u            /* servers of a stream or consumer, also during a move */
+#define RAFT_OTHERS_MAX    7u
+#define RAFT_INBOX_LEN     8
+#define RAFT_APPEND_MAX    ((32u << 20) - 64) /* bytes of an append entry: a record of the log has 32 MiB */
+#define RAFT_DATA_MAX      (31u << 20)        /* bytes of an entry: with a batch before it it still fits */
 /* No group comes so far: a billion terms or entries a second take 36 years. What a peer says beyond it is
  * dropped, so that counting on from what was taken wraps around nowhere (a log's files have 62 bits). */
 #define RAFT_NUMBER_MAX (UINT64_C(1) << 60)
@@ -90,7 +90,7 @@ static inline void raft_id_text(raft_id id, char out[9])
 enum raft_role { RAFT_FOLLOWER, RAFT_CANDIDATE, RAFT_LEADER, RAFT_CLOSED };
 
 /* Answers to an event. */
-enum raft_rc {
+enum [[nodiscard]] raft_rc {
     RAFT_OK,
     RAFT_NO_MEMORY,          /* Only the layers above the engine return it. */
     RAFT_NOT_LEADER,         /* also: the leader was overrun and has stepped down */

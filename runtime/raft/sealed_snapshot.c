@@ -49,14 +49,13 @@ static void seal_source(void *rewrite, slice name, uint64_t seq, slice identity)
 static void unseal_source(void *rewrite, slice name, uint64_t seq, slice identity)
 {
     struct rewrite *r = rewrite;
-    struct byte_buf plain = {0};
+    SCOPED_BUF plain = {0};
     bool has_old_key = false;
     if (slice_starts(name, SEALED) && is_private(slice_from(name, SEALED.len)) &&
         raft_log_keyring_unseal(r->keys, identity, &plain, &has_old_key))
         replace(r, name, identity, SLICE_EMPTY, slice_from(name, SEALED.len), seq, &plain);
     r->is_outdated |= has_old_key || (is_private(name) && identity.len > 0);
     r->out->failed |= plain.failed;
-    buf_free(&plain);
 }
 
 static int rewrite_sources(struct rewrite *r, stream_state_source_fn fn)

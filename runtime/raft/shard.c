@@ -131,21 +131,19 @@ static void free_group(struct raft_group *g);
 static void syncs_done(struct net_task *task, struct net_loop *loop);
 
 /* [storage loop] */
-static void run_syncs(struct net_task *task, struct net_loop *loop)
+static void run_syncs(struct net_task *task, struct net_loop *)
 {
     struct batch *b = CONTAINER_OF(task, struct batch, task);
-    (void)loop;
     for (struct raft_group *g = b->groups; g != NULL; g = g->next_in_batch)
         raft_node_sync_run(g->node);
     b->task.fn = syncs_done;
     net_post(b->shard->loop, &b->task);
 }
 
-static void syncs_done(struct net_task *task, struct net_loop *loop)
+static void syncs_done(struct net_task *task, struct net_loop *)
 {
     struct batch *b = CONTAINER_OF(task, struct batch, task);
     struct raft_shard *s = b->shard;
-    (void)loop;
     while (b->groups != NULL) {
         struct raft_group *g = b->groups;
         b->groups = g->next_in_batch;
@@ -406,11 +404,10 @@ static slice body_of(const struct parcel *p)
     return slice_make(p->bytes + p->subject_len + p->reply_len, p->body_len);
 }
 
-static void take_message(struct net_task *task, struct net_loop *loop)
+static void take_message(struct net_task *task, struct net_loop *)
 {
     struct parcel *p = CONTAINER_OF(task, struct parcel, task);
     struct raft_group *g = p->group;
-    (void)loop;
     if (!g->closing)
         raft_node_message(g->node, now_of(g->shard), slice_make(p->bytes, p->subject_len),
                           slice_make(p->bytes + p->subject_len, p->reply_len), body_of(p));
@@ -454,11 +451,10 @@ static void step_proposals(struct raft_group *g)
     }
 }
 
-static void take_proposal(struct net_task *task, struct net_loop *loop)
+static void take_proposal(struct net_task *task, struct net_loop *)
 {
     struct parcel *p = CONTAINER_OF(task, struct parcel, task);
     struct raft_group *g = p->group;
-    (void)loop;
     if (g->proposals == NULL) {
         g->proposals_end = &g->proposals;
         g->next_proposer = g->shard->proposers;
@@ -484,10 +480,9 @@ bool raft_group_propose(struct raft_group *g, slice data)
 }
 
 /* All that was posted before has been taken. */
-static void take_turn(struct net_task *task, struct net_loop *loop)
+static void take_turn(struct net_task *task, struct net_loop *)
 {
     struct raft_shard *s = CONTAINER_OF(task, struct raft_shard, turn);
-    (void)loop;
     s->turn_posted = false;
     while (s->proposers != NULL)
         step_proposals(s->proposers);

@@ -43,12 +43,11 @@ static void put_base64(struct byte_buf *out, const char *name, slice bytes)
 
 void backup_put_remarks(struct byte_buf *out, const char *prefix, const struct remarks *remarks)
 {
-    struct byte_buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     remarks_write(remarks, &bytes);
     if (bytes.len > 0)
         put_base64(out, prefix, buf_view(&bytes));
     out->failed |= bytes.failed;
-    buf_free(&bytes);
 }
 
 static void put_sources(struct byte_buf *out, slice sources, int64_t last_ts)
@@ -188,12 +187,11 @@ void backup_put_consumer_meta(struct byte_buf *out, slice name, slice config, in
     put_time(out, "Created", now);
     put_text(out, ",\"Name\":");
     buf_slice(out, codec_out_slice(&o));
-    struct byte_buf members = {0};
+    SCOPED_BUF members = {0};
     backup_put_consumer_config(&members, config); /* without what stands here already */
     put_text(out, members.len > 2 ? "," : "");
     buf_slice(out, slice_from(buf_view(&members), 1));
     out->failed |= members.failed;
-    buf_free(&members);
 }
 
 /* Go takes these two by their exact name, however it is escaped. */
@@ -313,10 +311,9 @@ bool backup_get_state(slice json, struct store_state *s, struct byte_buf *source
 }
 
 static bool take_position(void *ctx, const struct codec_json_token *key, enum codec_json_event first,
-                          const struct codec_json_token *value, slice text)
+                          const struct codec_json_token *value, slice)
 {
     struct consumer_position *p = ctx;
-    (void)text;
     if (member_is(key, "consumer_seq"))
         return number_of(first, value, &p->consumer);
     return !member_is(key, "stream_seq") || number_of(first, value, &p->stream);
@@ -333,10 +330,9 @@ static bool sequence_of(const struct codec_json_token *key, uint64_t *seq)
 }
 
 static bool take_pending_value(void *ctx, const struct codec_json_token *key, enum codec_json_event first,
-                               const struct codec_json_token *value, slice text)
+                               const struct codec_json_token *value, slice)
 {
     struct seqmap_entry *e = ctx;
-    (void)text;
     if (member_is(key, "Sequence"))
         return number_of(first, value, &e->a);
     return !member_is(key, "Timestamp") || (first == CODEC_JSON_NUMBER && codec_json_int64(value, &e->b));
@@ -347,11 +343,10 @@ struct state_parts {
 };
 
 static bool take_pending(void *ctx, const struct codec_json_token *key, enum codec_json_event first,
-                         const struct codec_json_token *value, slice text)
+                         const struct codec_json_token *, slice text)
 {
     uint64_t seq;
     struct seqmap_entry got = {0};
-    (void)value;
     if (!sequence_of(key, &seq) || first != CODEC_JSON_OBJECT || !each_member(text, take_pending_value, &got))
         return false;
     struct state_parts *p = ctx;
@@ -362,10 +357,9 @@ static bool take_pending(void *ctx, const struct codec_json_token *key, enum cod
 }
 
 static bool take_redelivered(void *ctx, const struct codec_json_token *key, enum codec_json_event first,
-                             const struct codec_json_token *value, slice text)
+                             const struct codec_json_token *value, slice)
 {
     uint64_t seq, count;
-    (void)text;
     if (!sequence_of(key, &seq) || !number_of(first, value, &count))
         return false;
     struct state_parts *p = ctx;
@@ -375,10 +369,9 @@ static bool take_redelivered(void *ctx, const struct codec_json_token *key, enum
 }
 
 static bool take_consumer_state(void *ctx, const struct codec_json_token *key, enum codec_json_event first,
-                                const struct codec_json_token *value, slice text)
+                                const struct codec_json_token *, slice text)
 {
     struct consumer_state *s = ((struct state_parts *)ctx)->state;
-    (void)value;
     if (first != CODEC_JSON_OBJECT)
         return first == CODEC_JSON_NULL;
     if (member_is(key, "delivered"))

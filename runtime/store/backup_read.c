@@ -40,7 +40,7 @@ bool backup_is_subject(slice s)
 
 static enum store_rc take_state(struct backup_reader *r, slice json)
 {
-    struct byte_buf sources = {0};
+    SCOPED_BUF sources = {0};
     enum store_rc rc = STORE_OK;
     if (!backup_get_state(json, &r->state, &sources))
         rc = sources.failed ? STORE_NO_MEMORY : invalid(r);
@@ -50,7 +50,6 @@ static enum store_rc take_state(struct backup_reader *r, slice json)
     r->next = r->state.first > r->next ? r->state.first : r->next;
     if (rc == STORE_OK && r->sink.state != NULL)
         rc = r->sink.state(r->sink.ctx, &r->state, buf_view(&sources));
-    buf_free(&sources);
     return rc;
 }
 

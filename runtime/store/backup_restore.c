@@ -16,6 +16,7 @@
 #include "store/mem_store.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdio.h>
 
 #define DEFERRED_MAX ((size_t)32 << 20)
@@ -99,12 +100,10 @@ static enum store_rc write_sources(struct restore *r, slice sources)
         return STORE_OK;
     if (!files_path(path, r->opt.staging, SOURCE_TABLE_FILE))
         return STORE_INVALID;
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     buf_bytes(&file, sources.ptr, sources.len);
     index_seal(&r->opt.store.keys, r->opt.store.host, &file);
-    enum store_rc rc = file.failed ? STORE_NO_MEMORY : files_write_plain(r->disk, path, buf_view(&file));
-    buf_free(&file);
-    return rc;
+    return file.failed ? STORE_NO_MEMORY : files_write_plain(r->disk, path, buf_view(&file));
 }
 
 static enum store_rc admit(struct restore *r, uint64_t msgs, uint64_t bytes)
@@ -200,7 +199,7 @@ static struct store_host without_journal(const struct restore *r)
 static enum store_rc write_consumer(struct restore *r, slice name, slice config, struct consumer_state *state)
 {
     char dir[DISK_PATH_MAX], why[64] = "";
-    struct byte_buf meta = {0};
+    SCOPED_BUF meta = {0};
     struct consumer_store *c;
     int64_t now = r->opt.store.now;
     int n = snprintf(dir, sizeof dir, "%s/obs/%.*s", r->opt.staging, (int)name.len, (const char *)name.ptr);
@@ -220,7 +219,6 @@ static enum store_rc write_consumer(struct restore *r, slice name, slice config,
         enum store_rc closed = consumer_store_close(c, now);
         rc = rc == STORE_OK ? closed : rc;
     }
-    buf_free(&meta);
     return rc;
 }
 
@@ -292,8 +290,7 @@ static enum store_rc store_message(struct restore *r, const struct store_msg *e)
     }
     enum store_rc rc = skip_to(r, e->seq, e->ts);
     bool expired = ttl > 0 && r->opt.store.limits.allow_ttl && !r->opt.has_delete_markers &&
-                   !__builtin_mul_overflow(ttl, 1000000000, &due) &&
-                   !__builtin_add_overflow(due, e->ts, &due) && due <= r->opt.store.now;
+                   !ckd_mul(&due, ttl, 1000000000) && !ckd_add(&due, due, e->ts) && due <= r->opt.store.now;
     struct store_append a = {
         .seq = e->seq, .ts = e->ts, .ttl_s = ttl, .subject = e->subject, .hdr = e->hdr, .data = e->data};
     if (rc == STORE_OK && !expired) {
@@ -316,13 +313,11 @@ static enum store_rc take_message(void *ctx, const struct store_msg *e)
     if (e->hdr.len == 0 || !record_headers_end_elsewhere(e->hdr, e->data))
         return store_message(ctx, e);
     struct store_msg whole = *e;
-    struct byte_buf hdr = {0};
+    SCOPED_BUF hdr = {0};
     buf_slice(&hdr, e->hdr);
     buf_slice(&hdr, record_headers_missing_end(e->hdr));
     whole.hdr = buf_view(&hdr);
-    enum store_rc rc = hdr.failed ? STORE_NO_MEMORY : store_message(ctx, &whole);
-    buf_free(&hdr);
-    return rc;
+    return hdr.failed ? STORE_NO_MEMORY : store_message(ctx, &whole);
 }
 
 /* ---- both versions ---- */

@@ -2,6 +2,7 @@
  * verdicts exclude. */
 #include "store/journal_fit_private.h"
 
+#include "base/array.h"
 #include "base/must.h"
 #include "store/files.h"
 #include "store/storage_private.h"
@@ -180,7 +181,7 @@ static void check_directory(struct fit *f, struct fit_path *dir, bool trusts_tim
     static bool (*const judges[])(struct fit *, const struct fit_path *, struct verdict *) = {
         fit_check_identity,   fit_check_meta,       fit_check_consumer_log,
         fit_check_raft_group, fit_check_block_list, fit_check_blocks};
-    for (size_t i = 0; f->rc == 0 && i < sizeof judges / sizeof judges[0]; i++) {
+    for (size_t i = 0; f->rc == 0 && i < countof(judges); i++) {
         struct verdict v = {0};
         if (!judges[i](f, dir, &v) || storage_find_hold(f->q->storage, dir->item.key) != NULL)
             continue;

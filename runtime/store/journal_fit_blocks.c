@@ -109,7 +109,7 @@ static bool decode_list(struct stream_survey *s, slice file, struct block_list *
 static void read_lists(struct stream_survey *s)
 {
     struct fit *f = s->fit;
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     struct disk_stat there;
     int rc = fit_read(f, s->dir, INVENTORY_FILE, &file);
     s->knows_present = rc == -ENOENT || (rc == 0 && decode_list(s, buf_view(&file), &s->present));
@@ -125,7 +125,6 @@ static void read_lists(struct stream_survey *s)
         f->rc = -ENOMEM;
     else if (fit_stat(f, s->dir, "msgs/" INVENTORY_WITNESS, &there) == 0)
         (void)decode_list(s, buf_view(&file), &s->replayed);
-    buf_free(&file);
 }
 
 /* Returns true if the block has the size that the list requires. A sealed block must have exactly its listed
@@ -234,7 +233,7 @@ static int follow_promise(void *ctx, const struct journal_entry *e)
 /* Returns the latest generation in promise.idx, or 0. */
 static uint64_t stored_generation(struct fit *f, slice dir, const struct hash_key *key)
 {
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     uint64_t latest = 0;
     bool is_read = fit_read(f, dir, PROMISE_FILE, &file) == 0;
     for (size_t at = 0; is_read && at < file.len && at < (size_t)PROMISE_SLOTS * PROMISE_SLOT;
@@ -242,7 +241,6 @@ static uint64_t stored_generation(struct fit *f, slice dir, const struct hash_ke
         uint64_t generation = promise_slot_generation(key, slice_from(buf_view(&file), at));
         latest = generation > latest ? generation : latest;
     }
-    buf_free(&file);
     return latest;
 }
 

@@ -105,18 +105,16 @@ static bool is_intact_meta(struct fit *f, slice dir, slice content)
  * for its directory are skipped. */
 bool fit_check_meta(struct fit *f, const struct fit_path *dir, struct verdict *v)
 {
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     const struct history h = fit_history(f, dir->item.key, "meta.inf");
     bool is_removed = dir->last != NO_EDIT && f->counts[dir->last] &&
                       f->edits[dir->last].kind == JOURNAL_REMOVE && f->edits[dir->last].offset > 0;
     *v = (struct verdict){.edits = SKIPS_TREE};
-    bool is_misfit =
-        (is_removed || h.replacement != NO_EDIT) && fit_read(f, dir->item.key, "meta.inf", &file) == 0 &&
-        is_unknown_version(f, dir->item.key, "meta.inf",
-                           find_version_in_history(f, h, basis_of_meta(buf_view(&file)), basis_of_meta), v) &&
-        is_intact_meta(f, dir->item.key, buf_view(&file));
-    buf_free(&file);
-    return is_misfit;
+    return (is_removed || h.replacement != NO_EDIT) && fit_read(f, dir->item.key, "meta.inf", &file) == 0 &&
+           is_unknown_version(f, dir->item.key, "meta.inf",
+                              find_version_in_history(f, h, basis_of_meta(buf_view(&file)), basis_of_meta),
+                              v) &&
+           is_intact_meta(f, dir->item.key, buf_view(&file));
 }
 
 /* ---- logs: records of a u32 length, a body and a checksum ---- */

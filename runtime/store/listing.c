@@ -129,9 +129,8 @@ static enum store_rc walk_index(struct store *s, struct store_filter f, struct s
 
 /* ---- the last messages that must be searched for ---- */
 
-static bool take_first(void *ctx, slice subject, struct subject_entry *e)
+static bool take_first(void *ctx, slice subject, struct subject_entry *)
 {
-    (void)e;
     *(slice *)ctx = subject;
     return false;
 }

@@ -1,5 +1,6 @@
 #include "store/meta_file.h"
 
+#include "base/array.h"
 #include "store/path_lock.h"
 
 #include <errno.h>
@@ -40,12 +41,11 @@ static enum meta_fault check_sum_file(struct disk *d, const char *dir, const str
 /* Returns STORE_OK if meta.sum is that of the file, STORE_NOT_FOUND if it is not, or why that is unknown. */
 static enum store_rc match_sum(struct disk *d, const char *dir, const struct hash_key *key, const char *name)
 {
-    struct byte_buf inf = {0};
+    SCOPED_BUF inf = {0};
     struct meta_file m = {.fault_rc = STORE_NOT_FOUND};
     enum store_rc rc = read_named(d, dir, name, &inf);
     if (rc == STORE_OK && check_sum_file(d, dir, key, true, buf_view(&inf), &m) != META_GOOD)
         rc = m.fault_rc;
-    buf_free(&inf);
     return rc;
 }
 
@@ -64,7 +64,7 @@ static enum store_rc finish_staged(struct disk *d, const char *dir, const struct
 static enum meta_fault open_key(struct disk *d, const char *dir, const struct store_keys *keys, slice context,
                                 struct meta_file *m)
 {
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     enum meta_fault fault = META_GOOD;
     enum store_rc rc = read_named(d, dir, "meta.key", &file);
     if (rc == STORE_OK) {
@@ -82,7 +82,6 @@ static enum meta_fault open_key(struct disk *d, const char *dir, const struct st
         fault = META_UNREADABLE;
     }
     m->fault_rc = rc;
-    buf_free(&file);
     return fault;
 }
 
@@ -105,7 +104,7 @@ enum meta_fault meta_read(struct disk *d, const char *dir, const struct hash_key
                           const struct store_keys *keys, slice context, struct meta_file *m)
 {
     *m = (struct meta_file){0};
-    struct byte_buf inf = {0};
+    SCOPED_BUF inf = {0};
     enum meta_fault fault = META_GOOD;
     struct path_lock lock;
     path_lock(&lock, dir);
@@ -125,7 +124,6 @@ enum meta_fault meta_read(struct disk *d, const char *dir, const struct hash_key
     path_unlock(&lock);
     if (fault == META_GOOD)
         fault = decrypt(m, &inf);
-    buf_free(&inf);
     return fault;
 }
 
@@ -164,7 +162,7 @@ static bool is_new(struct disk *d, const char *dir)
                                         "meta.key" CONVERT_SUFFIX};
     char path[DISK_PATH_MAX];
     struct disk_stat st;
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         if (!files_path(path, dir, names[i]) || disk_stat(d, path, &st) != -ENOENT)
             return false;
     }
@@ -174,7 +172,7 @@ static bool is_new(struct disk *d, const char *dir)
 enum store_rc meta_write(struct disk *d, const char *dir, const struct hash_key *sum_key,
                          const struct crypt_key *key, random_fn random, void *random_ctx, slice json)
 {
-    struct byte_buf inf = {0};
+    SCOPED_BUF inf = {0};
     char sum[16];
     enum store_rc rc = STORE_NO_MEMORY;
     if (inner_form(key, random, random_ctx, json, &inf)) {
@@ -187,14 +185,13 @@ enum store_rc meta_write(struct disk *d, const char *dir, const struct hash_key 
                             : files_replace_set(d, dir, UPDATE_SUFFIX, set, 2);
         path_unlock(&lock);
     }
-    buf_free(&inf);
     return rc;
 }
 
 void meta_add_edits(struct storage_edits *edits, const char *dir, const struct hash_key *sum_key,
                     const struct crypt_key *key, random_fn random, void *random_ctx, slice json)
 {
-    struct byte_buf inf = {0};
+    SCOPED_BUF inf = {0};
     char sum[16];
     if (inner_form(key, random, random_ctx, json, &inf)) {
         hash_hex(sum_key, buf_view(&inf), sum);
@@ -203,14 +200,13 @@ void meta_add_edits(struct storage_edits *edits, const char *dir, const struct h
     } else {
         edits->error = -ENOMEM;
     }
-    buf_free(&inf);
 }
 
 enum store_rc meta_write_keyed(struct disk *d, const char *dir, const struct hash_key *sum_key,
                                const struct store_keys *keys, slice context, random_fn random,
                                void *random_ctx, slice json, const slice *state, struct crypt_key *key)
 {
-    struct byte_buf inf = {0}, dat = {0};
+    SCOPED_BUF inf = {0}, dat = {0};
     char sum[16];
     uint8_t file[CRYPT_KEY_FILE_MAX];
     enum store_rc rc = STORE_NO_MEMORY;
@@ -228,8 +224,6 @@ enum store_rc meta_write_keyed(struct disk *d, const char *dir, const struct has
         rc = files_replace_set(d, dir, CONVERT_SUFFIX, set, n);
         path_unlock(&lock);
     }
-    buf_free(&inf);
-    buf_free(&dat);
     return rc;
 }
 
@@ -238,7 +232,7 @@ enum store_rc meta_remove(struct disk *d, const char *dir)
     /* The marks of replacements first: they are what would bring it back. */
     static const char *const names[] = {"meta.sum" UPDATE_SUFFIX, "meta.key" CONVERT_SUFFIX, "meta.inf"};
     char path[DISK_PATH_MAX];
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         if (!files_path(path, dir, names[i]))
             return STORE_INVALID;
         int rc = disk_unlink(d, path);

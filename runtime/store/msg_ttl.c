@@ -1,5 +1,6 @@
 #include "store/msg_ttl.h"
 
+#include "base/array.h"
 #include "store/store.h"
 
 #include <strings.h>
@@ -45,7 +46,7 @@ static uint64_t take_unit(slice *s)
         uint64_t ns;
     } units[] = {{"ns", 1},       {"us", 1000},      {"\xc2\xb5s", 1000}, {"\xce\xbcs", 1000},
                  {"ms", 1000000}, {"s", 1000000000}, {"m", 60000000000},  {"h", 3600000000000}};
-    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
+    for (size_t i = 0; i < countof(units); i++) {
         if (s->len == 0 || s->ptr[0] != (uint8_t)units[i].name[0])
             continue;
         slice name = slice_str(units[i].name);

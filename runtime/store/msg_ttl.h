@@ -5,6 +5,7 @@
 #include "base/duration.h"
 
 #include <midge/slice.h>
+#include <stdckdint.h>
 
 #define MSG_TTL_INVALID INT64_MIN
 
@@ -24,13 +25,13 @@ bool msg_outlives_max_age(slice hdr, bool allow_ttl, bool markers);
 static inline int64_t time_after(int64_t ts, int64_t ns)
 {
     int64_t at;
-    return __builtin_add_overflow(ts, ns, &at) ? INT64_MAX : at;
+    return ckd_add(&at, ts, ns) ? INT64_MAX : at;
 }
 /* When a message of that time with a TTL of so many seconds (> 0) expires. */
 static inline int64_t msg_expires(int64_t ts, int64_t ttl_s)
 {
     int64_t ns;
-    return __builtin_mul_overflow(ttl_s, NS_PER_SECOND, &ns) ? INT64_MAX : time_after(ts, ns);
+    return ckd_mul(&ns, ttl_s, NS_PER_SECOND) ? INT64_MAX : time_after(ts, ns);
 }
 
 /* The message is a schedule: it has a Nats-Schedule, whatever that says. */

@@ -942,9 +942,8 @@ void storage_wait(struct storage_port *p)
     storage_poll(p);
 }
 
-static void note_done(struct storage_job *j, int rc)
+static void note_done(struct storage_job *j, int)
 {
-    (void)rc;
     j->done = NULL;
 }
 

@@ -371,10 +371,9 @@ static void *next_released(void *list)
 }
 
 /* A file whose fsync fails stays open. The fsync is repeated when the file's segment is to be retired. */
-static void close_released(void *list, void *file)
+static void close_released(void *, void *file)
 {
     struct storage_file *f = file;
-    (void)list;
     if ((awaits_fsync(f) && (is_discarded(f) || (f->removed && sync_removal(f)))) ||
         storage_sync_if_dirty(f) == 0) {
         pthread_mutex_lock(&f->syncing);

@@ -304,12 +304,11 @@ static int replay(struct storage *st, slice held)
 
 int storage_replay_edits(struct storage *st)
 {
-    struct byte_buf held = {0};
+    SCOPED_BUF held = {0};
     st->origin = st->opt.origin;
     int rc = storage_read_held_edits(st, &held);
     if (rc == 0 && (journal_follows_crash(st->journal) || held.len > 0))
         rc = replay(st, buf_view(&held));
-    buf_free(&held);
     return rc;
 }
 

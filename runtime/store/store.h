@@ -50,7 +50,7 @@
 #define STORE_TTL_NEVER        (-1)
 #define STORE_TIME_NONE        INT64_MIN /* "no time": the Go zero time */
 
-enum store_rc {
+enum [[nodiscard]] store_rc {
     STORE_OK,
     STORE_CLOSED,    /* used after close */
     STORE_NOT_FOUND, /* no such message, or its record is damaged */

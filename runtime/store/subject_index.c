@@ -223,10 +223,9 @@ void subject_index_free(struct subject_index *x)
     free(x);
 }
 
-static bool free_item(void *ctx, struct table_link *link)
+static bool free_item(void *, struct table_link *link)
 {
     turn_spend(1);
-    (void)ctx;
     free(link);
     return false;
 }
@@ -607,9 +606,8 @@ struct totals {
     uint64_t msgs, subjects;
 };
 
-static bool add_to_totals(void *ctx, slice subject, struct subject_entry *entry)
+static bool add_to_totals(void *ctx, slice, struct subject_entry *entry)
 {
-    (void)subject;
     struct totals *t = ctx;
     t->msgs += entry->msgs;
     t->subjects++;

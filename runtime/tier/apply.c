@@ -176,11 +176,9 @@ void tier_encode(struct tier *t, struct byte_buf *out)
 
 static bool equals_own_manifest(struct tier *t, slice bytes)
 {
-    struct byte_buf own = {0};
+    SCOPED_BUF own = {0};
     tier_encode(t, &own);
-    bool same = !own.failed && slice_eq(buf_view(&own), bytes);
-    buf_free(&own);
-    return same;
+    return !own.failed && slice_eq(buf_view(&own), bytes);
 }
 
 enum store_rc tier_install(struct tier *t, slice bytes, uint64_t first)

@@ -107,9 +107,8 @@ static void save_earlier_cuts(struct tier *t)
     if (t->view.replicated || !has_unsaved_manifest_changes(t) || t->manifest.count == 0 ||
         (t->limits.max_msgs <= 0 && t->limits.max_bytes <= 0))
         return;
-    struct byte_buf record = cut_record(t, SLICE_EMPTY, 1);
+    SCOPED_BUF record = cut_record(t, SLICE_EMPTY, 1);
     tier_save_record(t, record.failed ? SLICE_EMPTY : buf_view(&record), SAVE_REMOVAL);
-    buf_free(&record);
 }
 
 /* Returns false if the message is known to be removed. The result is exact after tier_prepare_remove. */
@@ -351,11 +350,9 @@ static enum store_rc op_close(struct store *s, int64_t now)
 }
 
 /* The objects stay in the bucket, because other replicas may need them (tier_service_schedule_deletion). */
-static enum store_rc op_destroy(struct store *s, size_t budget, struct store_cursor *c)
+static enum store_rc op_destroy(struct store *s, size_t, struct store_cursor *)
 {
     struct tier *t = tier_of(s);
-    (void)budget;
-    (void)c;
     tier_save_cancel(t);
     for (size_t i = 0; i < t->manifest.count; i++)
         disk_cache_forget(t->service, t->manifest.segments[i]->object.nonce);

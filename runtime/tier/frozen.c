@@ -6,7 +6,7 @@
 
 struct frozen *frozen_new(struct manifest *m)
 {
-    struct byte_buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     struct frozen *f = must_malloc(sizeof *f);
     *f = (struct frozen){.manifest.subjects.seed = m->subjects.seed,
                          .of = m->version,
@@ -14,7 +14,6 @@ struct frozen *frozen_new(struct manifest *m)
     manifest_encode(m, &bytes);
     if (bytes.failed || manifest_decode(&f->manifest, buf_view(&bytes)) != STORE_OK)
         frozen_drop(&f);
-    buf_free(&bytes);
     return f;
 }
 

@@ -42,10 +42,9 @@ enum store_rc tier_compare_disk(struct tier *t)
         return STORE_OK;
     /* The newest segment is confirmed here, with a record that lists no removed messages. The leader's usual
      * confirmation would mistake the lost end of the local store for removals. */
-    struct byte_buf record = tier_record_begin(m, TIER_CONFIRM);
+    SCOPED_BUF record = tier_record_begin(m, TIER_CONFIRM);
     buf_u8(&record, false);
     enum store_rc rc = record.failed ? STORE_NO_MEMORY : tier_apply(t, buf_view(&record));
-    buf_free(&record);
     return rc == STORE_OK ? tier_save_now(t) : rc;
 }
 

@@ -37,11 +37,10 @@ static enum store_rc put_segment_object(struct intake *in, slice object)
     bool ok = false;
     tier_key(in->manifest.prefix, in->manifest.pending, key);
     for (int attempt = 0; !ok && attempt < ATTEMPTS; attempt++) {
-        struct byte_buf index = {0};
+        SCOPED_BUF index = {0};
         ok = service_put(in->service, key, object, &in->error) &&
              disk_cache_fill(in->service, key, in->manifest.pending.nonce,
                              segment_index_part(&in->builder.layout), &index, &in->error);
-        buf_free(&index);
     }
     if (!ok)
         log_wrn(in->service->log, "JetStream tier cannot take a restored stream: %s", in->error.text);

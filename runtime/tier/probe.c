@@ -185,10 +185,9 @@ static struct tally_key key_of(const struct tier *t, const struct tier_segment *
     return key;
 }
 
-static bool add_tally(void *ctx, slice subject, const struct tier_tally *x)
+static bool add_tally(void *ctx, slice, const struct tier_tally *x)
 {
     struct tier_tally *sum = ctx;
-    (void)subject;
     *sum = (struct tier_tally){sum->msgs + x->msgs, sum->bytes + x->bytes,
                                sum->msgs == 0 ? x->first : min_u64(sum->first, x->first),
                                max_u64(sum->last, x->last)};
@@ -320,11 +319,10 @@ static void resolve_unsure_ends(struct tier *t)
     tier_turn_in(t, RETRY_INTERVAL_NS);
 }
 
-static bool keep_used(void *ctx, struct table_link *link)
+static bool keep_used(void *, struct table_link *link)
 {
     struct kept_tally *kept = (struct kept_tally *)link;
     bool used = kept->used;
-    (void)ctx;
     kept->used = false;
     if (!used)
         free(kept);

@@ -20,11 +20,10 @@ static void add_state(struct store_subject_state *sum, struct store_subject_stat
 
 /* ---- totals ---- */
 
-static bool count_if_remote(void *ctx, slice text, struct subject_entry *e)
+static bool count_if_remote(void *ctx, slice text, struct subject_entry *)
 {
     struct tier *t = ctx;
     const struct tier_subject *subject = table_get(&t->manifest.subjects, text);
-    (void)e;
     t->shared_subjects += subject != NULL && subject->remote_msgs > 0;
     return true;
 }
@@ -377,10 +376,9 @@ static uint64_t remote_seq(const struct lasts *l, size_t i)
     return get_u64(l->remote.ptr + i * sizeof(uint64_t));
 }
 
-static bool count_local(void *ctx, uint64_t first, uint64_t last)
+static bool count_local(void *ctx, uint64_t first, uint64_t)
 {
     struct lasts *l = ctx;
-    (void)last;
     l->all++;
     l->local += first >= l->min_seq;
     return true;

@@ -136,7 +136,7 @@ enum store_rc tier_find_last(struct tier *t, struct store_filter f, struct store
     const struct manifest *m = &t->manifest;
     bool passed = false;
     size_t i = manifest_position(m, range.last);
-    for (i += i<m->count; i--> 0 && m->segments[i]->last >= range.first;) {
+    for (i += i < m->count; i-- > 0 && m->segments[i]->last >= range.first;) {
         struct tier_segment *s = m->segments[i];
         struct store_range part = range;
         enum store_rc rc = enter_segment(t, s, f, &part);

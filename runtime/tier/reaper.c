@@ -169,7 +169,7 @@ static void describe_stream(const struct manifest *m, bool is_alone, struct byte
 static void write_deletion_note(struct tier_service *s, struct tier *open, const char *dir)
 {
     struct manifest stored = {0};
-    struct byte_buf texts = {0};
+    SCOPED_BUF texts = {0};
     const struct manifest *m = open != NULL ? &open->manifest : &stored;
     enum place_finding place = open != NULL ? open->place : PLACE_FOREIGN;
     bool outdated;
@@ -190,7 +190,6 @@ static void write_deletion_note(struct tier_service *s, struct tier *open, const
     if (rc != STORE_OK && rc != STORE_NOT_FOUND)
         log_err(s->log, "JetStream leaves any objects of the deleted stream \"%s\" in the tier: %s", dir,
                 store_rc_text(rc));
-    buf_free(&texts);
     manifest_free(&stored);
 }
 

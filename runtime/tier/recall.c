@@ -63,7 +63,7 @@ static bool fetch_checkpoint(struct tier_job *job)
     struct adoption *a = (struct adoption *)job;
     const struct tier *t = job->tier;
     char *prefix = a->claim.prefix, key[BUCKET_KEY_MAX];
-    struct byte_buf object = {0};
+    SCOPED_BUF object = {0};
     struct checkpoint c = {0};
     tier_prefix(t->options.account, t->options.stream, a->origin.id, prefix);
     if (a->origin.prefix[0] != '\0')
@@ -88,7 +88,6 @@ static bool fetch_checkpoint(struct tier_job *job)
         rc == STORE_OK && (a->read_only || claim_seize(t->service, &a->claim, &job->error)) &&
         (build_adopted_manifest(a, &c) || bucket_fail(&job->error, "%s", store_rc_text(STORE_NO_MEMORY)));
     checkpoint_free(&c);
-    buf_free(&object);
     return ok;
 }
 

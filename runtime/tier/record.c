@@ -326,9 +326,8 @@ static enum store_rc apply_adopt(struct manifest *m, struct byte_reader *r)
 
 /* Applies TIER_TAKE_OVER: the stream from which this one was recovered is gone, so this one may delete the
  * objects that they shared. */
-static enum store_rc apply_take_over(struct manifest *m, struct byte_reader *r)
+static enum store_rc apply_take_over(struct manifest *m, struct byte_reader *)
 {
-    (void)r;
     m->borrowed = 0;
     return STORE_OK;
 }
@@ -357,9 +356,8 @@ static enum store_rc apply_standing(struct manifest *m, struct byte_reader *r)
     return STORE_OK;
 }
 
-static enum store_rc apply_close(struct manifest *m, struct byte_reader *r)
+static enum store_rc apply_close(struct manifest *m, struct byte_reader *)
 {
-    (void)r;
     if (m->checkpoint.version == 0)
         return STORE_BAD_STATE;
     struct tier_object root = tier_root(m->owner);

@@ -129,7 +129,7 @@ static bool write_batch(struct tier_job *job)
     struct env *env = t->service->env;
     const char *dir = t->options.host.dir;
     char path[DISK_PATH_MAX];
-    struct byte_buf frame = {0};
+    SCOPED_BUF frame = {0};
     tier_frame_write(&t->service->keys, env, buf_view(&b->plain), &frame);
     pthread_mutex_lock(&t->saving.lock);
     b->rc = frame.failed || b->plain.failed         ? STORE_NO_MEMORY
@@ -139,7 +139,6 @@ static bool write_batch(struct tier_job *job)
                                                     : append_frame(env->disk, path, buf_view(&frame), b->at);
     pthread_mutex_unlock(&t->saving.lock);
     b->written = frame.len;
-    buf_free(&frame);
     return b->rc == STORE_OK || bucket_fail(&job->error, TIER_FILE ": %s", store_rc_text(b->rc));
 }
 

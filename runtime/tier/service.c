@@ -176,10 +176,8 @@ bool service_peek(struct tier_service *s, const char *key, size_t len, bool *fou
 
 bool service_find(struct tier_service *s, const char *key, bool *found, struct bucket_error *e)
 {
-    struct byte_buf bytes = {0};
-    bool ok = service_peek(s, key, 1, found, &bytes, e);
-    buf_free(&bytes);
-    return ok;
+    SCOPED_BUF bytes = {0};
+    return service_peek(s, key, 1, found, &bytes, e);
 }
 
 /* ---- upkeep ---- */
@@ -187,10 +185,9 @@ bool service_find(struct tier_service *s, const char *key, bool *found, struct b
 /* Reads the test object, and sets *same to whether its content is its own key. */
 static bool read_test_object(struct tier_service *s, const char *key, bool *same, struct bucket_error *e)
 {
-    struct byte_buf back = {0};
+    SCOPED_BUF back = {0};
     bool ok = service_get(s, key, 0, strlen(key), &back, e);
     *same = slice_eq_str(buf_view(&back), key);
-    buf_free(&back);
     return ok;
 }
 
@@ -305,7 +302,7 @@ void tier_service_tick(struct tier_service *s, struct env_loop *loop)
 {
     pthread_mutex_lock(&s->lock);
     int64_t now = env_mono_ns(s->env);
-    struct byte_buf unused = {0};
+    SCOPED_BUF unused = {0};
     if (s->spare_until <= now)
         swap_spare(s, &unused);
     if (service_is_full(s) && s->reap_at != TIER_NEVER && s->reap_at > now + 2 * NS_PER_SECOND)
@@ -317,7 +314,6 @@ void tier_service_tick(struct tier_service *s, struct env_loop *loop)
                   (s->check_at <= now || s->watch_at <= now || s->reap_at <= now);
     s->upkeep_runs |= starts;
     pthread_mutex_unlock(&s->lock);
-    buf_free(&unused);
     if (tidies && env_job(loop, &(struct env_job){tidy, on_cache_tidied, s, .disk = true}) != 0)
         on_cache_tidied(s);
     if (starts && env_job(loop, &(struct env_job){upkeep, upkeep_done, s, .waits = true}) != 0)

@@ -127,7 +127,7 @@ static bool is_torn_end(slice rest)
 
 enum store_rc tier_file_decode(const struct store_keys *keys, slice bytes, struct manifest *m, bool *outdated)
 {
-    struct byte_buf plain = {0};
+    SCOPED_BUF plain = {0};
     bool foreign = false;
     enum store_rc rc = map_to_corrupt(take_frame(keys, &bytes, &plain, &foreign));
     *outdated = foreign || bytes.len > 0;
@@ -135,7 +135,6 @@ enum store_rc tier_file_decode(const struct store_keys *keys, slice bytes, struc
         rc = manifest_decode(m, buf_view(&plain));
     while (rc == STORE_OK && (rc = take_frame(keys, &bytes, &plain, &foreign)) == STORE_OK)
         rc = replay(m, buf_view(&plain));
-    buf_free(&plain);
     return rc == STORE_EOF && is_torn_end(bytes) ? STORE_OK : map_to_corrupt(rc);
 }
 
@@ -150,14 +149,13 @@ enum store_rc tier_file_read(struct disk *disk, const struct store_keys *keys, c
                              struct manifest *m, bool *outdated)
 {
     char path[DISK_PATH_MAX];
-    struct byte_buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     enum store_rc rc =
         files_path(path, dir, TIER_FILE) ? files_read(disk, path, FILE_MAX, &bytes) : STORE_INVALID;
     if (rc == STORE_OK)
         rc = tier_file_decode(keys, buf_view(&bytes), m, outdated);
     else if (rc == STORE_NOT_FOUND && (rc = tier_file_find(disk, dir, TIER_PLACE_FILE)) == STORE_OK)
         rc = STORE_CORRUPT;
-    buf_free(&bytes);
     return rc;
 }
 

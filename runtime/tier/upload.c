@@ -120,13 +120,11 @@ static bool encode(struct tier_job *job)
 static bool read_back_index(struct tier_service *service, struct upload *u)
 {
     const struct segment_layout *layout = &u->builder.layout;
-    struct byte_buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     index_free(&u->index);
-    bool ok = disk_cache_fill(service, u->key, u->nonce, segment_index_part(layout), &bytes, &u->job.error) &&
-              (segment_open_index(layout, &bytes, &u->index) ||
-               bucket_fail(&u->job.error, "%s cannot be decoded", u->key));
-    buf_free(&bytes);
-    return ok;
+    return disk_cache_fill(service, u->key, u->nonce, segment_index_part(layout), &bytes, &u->job.error) &&
+           (segment_open_index(layout, &bytes, &u->index) ||
+            bucket_fail(&u->job.error, "%s cannot be decoded", u->key));
 }
 
 /* Verifies the checkpoint's object and links it to the claim. An object store can reply to a put with status
@@ -134,12 +132,11 @@ static bool read_back_index(struct tier_service *service, struct upload *u)
 static bool link_checkpoint(struct tier_service *service, struct upload *u)
 {
     struct bucket_error *e = &u->job.error, ignored;
-    struct byte_buf back = {0};
+    SCOPED_BUF back = {0};
     size_t from = u->object.len - (size_t)min_u64(u->object.len, DISK_PAGE);
     bool ok = service_get(service, u->key, from, DISK_PAGE, &back, e) &&
               (slice_eq(buf_view(&back), slice_from(buf_view(&u->object), from)) ||
                bucket_fail(e, "%s was not stored whole", u->key));
-    buf_free(&back);
     u->verdict = ok ? claim_link(service, &u->claim, u->name, e) : CLAIM_UNKNOWN;
     if (u->verdict == CLAIM_OVERTAKEN) /* The unlinked checkpoint would look like a second history. */
         (void)service_remove(service, u->key, &ignored);
@@ -269,7 +266,7 @@ static uint64_t last_seq_covered_by_segments(struct tier *t, const struct manife
 /* Returns a checksum of what a recovery needs, and of the key that would open it. */
 static uint32_t digest_of(struct tier *t, struct manifest *m, slice config)
 {
-    struct byte_buf all = {0};
+    SCOPED_BUF all = {0};
     uint8_t key[32] = {0};
     if (t->service->keys.key.len > 0)
         crypt_kek(t->service->keys.key, SLICE_EMPTY, SLICE_LIT("checkpoint digest"), key);
@@ -281,17 +278,14 @@ static uint32_t digest_of(struct tier *t, struct manifest *m, slice config)
     if (last > m->uploaded)
         buf_uv(&all, last);
     uint32_t digest = crc32c(buf_view(&all)) + fold_digest(m);
-    buf_free(&all);
     return digest;
 }
 
 bool upload_is_up_to_date(struct tier *t)
 {
-    struct byte_buf config = {0};
+    SCOPED_BUF config = {0};
     t->options.put_config(t->options.hooks.ctx, &config);
-    bool same = digest_of(t, &t->manifest, buf_view(&config)) == t->manifest.checkpoint_digest;
-    buf_free(&config);
-    return same;
+    return digest_of(t, &t->manifest, buf_view(&config)) == t->manifest.checkpoint_digest;
 }
 
 /* Proposes the TIER_BEGIN record, which names the upload's object before the object is written. */
@@ -357,7 +351,7 @@ static void encode_checkpoint(struct tier *t, struct manifest *m, slice config, 
     const uint64_t uploaded = m->uploaded, open_batch = m->open_batch,
                    last = last_seq_covered_by_segments(t, m);
     const int64_t uploaded_ts = m->uploaded_ts;
-    struct byte_buf facts = {0};
+    SCOPED_BUF facts = {0};
     if (last > uploaded && (open_batch == 0 || last == local_state(t).last)) {
         m->uploaded = last;
         m->uploaded_ts = last == local_state(t).last ? local_state(t).last_ts : uploaded_ts;
@@ -368,7 +362,6 @@ static void encode_checkpoint(struct tier *t, struct manifest *m, slice config, 
                                  .facts = buf_view(&facts)};
     checkpoint_encode(&c, m, out);
     out->failed |= facts.failed;
-    buf_free(&facts);
     m->uploaded = uploaded;
     m->uploaded_ts = uploaded_ts;
     m->open_batch = open_batch;
@@ -378,7 +371,7 @@ void upload_start_checkpoint(struct tier *t, bool always)
 {
     struct frozen *frozen = t->leading.frozen;
     struct manifest *m = frozen != NULL ? &frozen->manifest : &t->manifest;
-    struct byte_buf config = {0};
+    SCOPED_BUF config = {0};
     t->options.put_config(t->options.hooks.ctx, &config);
     uint32_t digest = digest_of(t, m, buf_view(&config));
     bool needed = always || digest != t->manifest.checkpoint_digest;
@@ -400,7 +393,6 @@ void upload_start_checkpoint(struct tier *t, bool always)
         buf_u8(&u->fields, should_keep_previous_checkpoint(t, m));
         start_job(t, u, ENCODING);
     }
-    buf_free(&config);
 }
 
 /* ---- gathering ---- */

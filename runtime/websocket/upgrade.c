@@ -258,18 +258,13 @@ static void on_timeout(void *ctx)
         end(d, 0);
 }
 
-static void on_down(struct net_conn *c, enum net_down why, int err)
+static void on_down(struct net_conn *c, enum net_down, int)
 {
-    (void)why;
-    (void)err;
     end(upgrade_of(c), 0);
 }
 
-static void on_late(struct net_conn *c, size_t chunks, size_t bytes, bool wrote)
+static void on_late(struct net_conn *c, size_t, size_t, bool)
 {
-    (void)chunks;
-    (void)bytes;
-    (void)wrote;
     end(upgrade_of(c), 0);
 }
 

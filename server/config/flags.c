@@ -93,7 +93,7 @@ static const struct flag_name {
     {"help_tls", FLAG_HELP_TLS, BOOLEAN},
 };
 
-enum { NAME_COUNT = sizeof names / sizeof names[0] };
+enum { NAME_COUNT = countof(names) };
 
 static const struct flag_name *find(slice name)
 {
@@ -115,7 +115,7 @@ static bool parse_bool(slice s, bool *out)
 {
     static const char *const on[] = {"1", "t", "T", "TRUE", "true", "True"};
     static const char *const off[] = {"0", "f", "F", "FALSE", "false", "False"};
-    for (size_t i = 0; i < sizeof on / sizeof on[0]; i++) {
+    for (size_t i = 0; i < countof(on); i++) {
         if (slice_eq_str(s, on[i]) || slice_eq_str(s, off[i])) {
             *out = slice_eq_str(s, on[i]);
             return true;

@@ -149,7 +149,7 @@ static void own_strings(struct opt_reader *r)
     slice *all[] = {&o->mqtt.l.host, &o->host,           &o->server_name, &o->client_advertise,
                     &o->pid_file,    &o->ports_file_dir, &o->user,        &o->password,
                     &o->token,       &o->remote_syslog,  &o->log_file};
-    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
+    for (size_t i = 0; i < countof(all); i++)
         *all[i] = arena_copy(r->arena, *all[i]);
 }
 

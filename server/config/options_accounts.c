@@ -330,9 +330,8 @@ static bool read_account_names(struct opt_reader *r, const struct cfg_list *list
 }
 
 /* Any other type is silently nothing, as in Go. */
-bool opt_read_accounts(struct opt_reader *r, void *into, const struct cfg_entry *e)
+bool opt_read_accounts(struct opt_reader *r, void *, const struct cfg_entry *e)
 {
-    (void)into;
     if (e->value->type == CFG_LIST)
         return read_account_names(r, e->value->list);
     if (e->value->type == CFG_MAP) {

@@ -86,7 +86,7 @@ const char *options_advice(const struct options *o, size_t i)
         {has_unverified_leafnodes, NOT_VERIFIED("leafnodes")},
         {has_unverified_gateways, NOT_VERIFIED("gateways")},
     };
-    for (size_t rule = 0; rule < sizeof rules / sizeof rules[0]; rule++) {
+    for (size_t rule = 0; rule < countof(rules); rule++) {
         if (rules[rule].holds(o) && i-- == 0)
             return rules[rule].text;
     }

@@ -104,11 +104,8 @@ static bool set_deprecated_permissions(struct opt_reader *r, void *into, const s
 }
 
 /* Ignores an unsupported key, for which set_authorization reports the error. */
-static bool set_nothing(struct opt_reader *r, void *into, const struct cfg_entry *e)
+static bool set_nothing(struct opt_reader *, void *, const struct cfg_entry *)
 {
-    (void)r;
-    (void)into;
-    (void)e;
     return true;
 }
 

@@ -87,7 +87,7 @@ static enum compression_mode mode_of(slice text, enum compression_mode on)
                {"s2_better", COMPRESSION_BETTER},
                {"best", COMPRESSION_BEST},
                {"s2_best", COMPRESSION_BEST}};
-    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
+    for (size_t i = 0; i < countof(all); i++) {
         if (is_word(text, all[i].text))
             return all[i].mode;
     }

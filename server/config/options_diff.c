@@ -182,7 +182,7 @@ static slice callout_text(const struct callout_config *a, const struct callout_c
 
 static void fixed_trust(struct compare *c)
 {
-    const struct opt_operator *a = &c->a->operator, * b = & c->b->operator;
+    const struct opt_operator *a = &c->a->operator, *b = &c->b->operator;
     const char *wrong = opt_operators_unreloadable_change(a, b);
     if (wrong != NULL)
         fail(c, arena_printf(c->arena,

@@ -68,7 +68,7 @@ static bool read_response(slice text, enum share_response *out)
         {"single", SHARE_SINGLETON}, {"singleton", SHARE_SINGLETON}, {"stream", SHARE_STREAM},
         {"chunk", SHARE_CHUNKED},    {"chunked", SHARE_CHUNKED},
     };
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         if (slice_eq_str(text, names[i].name)) {
             *out = names[i].response;
             return true;

@@ -159,7 +159,7 @@ static size_t json_size(const struct permissions_config *p)
     const struct permission_list *lists[] = {&p->publish.allow, &p->publish.deny, &p->subscribe.allow,
                                              &p->subscribe.deny};
     size_t size = 0;
-    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+    for (size_t i = 0; i < countof(lists); i++) {
         for (size_t k = 0; k < lists[i]->count; k++) {
             const struct permission_entry *e = &lists[i]->items[k];
             const bool has_rest = memchr(slice_ptr(e->subject), '>', e->subject.len) != NULL;

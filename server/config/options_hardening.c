@@ -319,7 +319,7 @@ const char *opt_hardening_advice(const struct options *o, enum opt_urgency urgen
          "the monitoring port shows the streams of all servers without a password: set http_password or "
          "http_local_only"},
     };
-    for (size_t k = 0; k < sizeof guards / sizeof guards[0]; k++) {
+    for (size_t k = 0; k < countof(guards); k++) {
         if (guards[k].open && guards[k].warns == (urgency == OPT_WARNING) && i-- == 0)
             return guards[k].text;
     }

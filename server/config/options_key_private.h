@@ -69,10 +69,8 @@ struct opt_key {
     enum opt_reach reach;
 };
 
-#define OPT_KEY(names_, value_, default_, reload_, doc_)            \
-    {                                                               \
-        .names = (names_), value_, default_, reload_, .doc = (doc_) \
-    }
+#define OPT_KEY(names_, value_, default_, reload_, doc_) \
+    {.names = (names_), value_, default_, reload_, .doc = (doc_)}
 
 /* The `value_` argument of OPT_KEY. A field is a member of OPT_OWNER, which the file defines above its
  * table. */
@@ -89,7 +87,7 @@ struct opt_key {
 #define OPT_DEFAULT_TEXT(text) .initial_text = (text)
 #define OPT_UNSET(text)        .unset = (text)
 #define OPT_NONE               .unset = NULL
-#define OPT_SECONDS(n)         ((n)*NS_PER_SECOND)
+#define OPT_SECONDS(n)         ((n) * NS_PER_SECOND)
 
 /* The `reload_` argument of OPT_KEY. */
 /* A reload applies the new value: the code that uses it must read it again (settings.c, server_reload.c). */

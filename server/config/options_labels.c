@@ -24,11 +24,10 @@ static void add_tag(struct opt_reader *r, slice tag)
         tags->items[tags->count++] = tag;
 }
 
-bool opt_read_tags(struct opt_reader *r, void *into, const struct cfg_entry *e)
+bool opt_read_tags(struct opt_reader *r, void *, const struct cfg_entry *e)
 {
     const struct cfg_value *v = e->value;
     size_t room = v->type == CFG_LIST ? v->list->count : 1;
-    (void)into;
     if (v->type != CFG_LIST && v->type != CFG_STRING) {
         opt_error(r, v, "error parsing tags: unsupported type %s", cfg_type_name(v->type));
         return true;
@@ -66,20 +65,18 @@ static bool read_pairs(struct opt_reader *r, const struct cfg_map *map, struct o
     return true;
 }
 
-bool opt_read_metadata(struct opt_reader *r, void *into, const struct cfg_entry *e)
+bool opt_read_metadata(struct opt_reader *r, void *, const struct cfg_entry *e)
 {
     const struct cfg_value *v = e->value;
-    (void)into;
     if (v->type == CFG_MAP)
         return read_pairs(r, v->map, &r->o->metadata);
     opt_error(r, v, "error parsing metadata: unsupported type %s", cfg_type_name(v->type));
     return true;
 }
 
-bool opt_read_default_domains(struct opt_reader *r, void *into, const struct cfg_entry *e)
+bool opt_read_default_domains(struct opt_reader *r, void *, const struct cfg_entry *e)
 {
     const struct cfg_value *v = e->value;
-    (void)into;
     if (v->type == CFG_MAP)
         return read_pairs(r, v->map, &r->o->default_domains);
     opt_error(r, v, "error default_js_domain config: unsupported type %s", cfg_type_name(v->type));
@@ -112,11 +109,10 @@ bool options_feature(const struct options *o, enum opt_feature f)
     return features[f].on;
 }
 
-bool opt_read_features(struct opt_reader *r, void *into, const struct cfg_entry *e)
+bool opt_read_features(struct opt_reader *r, void *, const struct cfg_entry *e)
 {
     const struct cfg_value *v = e->value;
     struct options *o = r->o;
-    (void)into;
     if (v->type != CFG_MAP) {
         opt_error(r, v, "error parsing feature flags: unsupported type %s", cfg_type_name(v->type));
         return true;

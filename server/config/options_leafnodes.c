@@ -266,9 +266,9 @@ static bool is_refused_for_proxy(slice key)
         "handshake_first", "first",          "immediate", "pinned_certs",
         "verify",          "verify_and_map", "ocsp_peer", "connection_rate_limit"};
     size_t i = 0;
-    while (i < sizeof keys / sizeof keys[0] && !slice_eq_str(key, keys[i]))
+    while (i < countof(keys) && !slice_eq_str(key, keys[i]))
         i++;
-    return i < sizeof keys / sizeof keys[0];
+    return i < countof(keys);
 }
 
 static bool set_proxy_tls(struct opt_reader *r, void *into, const struct cfg_entry *e)

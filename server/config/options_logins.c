@@ -24,7 +24,7 @@ static bool is_public_issuer(slice issuer)
     if (slice_starts(issuer, SLICE_LIT("https://")))
         issuer = slice_from(issuer, sizeof "https://" - 1);
     issuer.len -= issuer.len > 0 && issuer.ptr[issuer.len - 1] == '/';
-    for (size_t i = 0; i < sizeof issuers / sizeof issuers[0]; i++) {
+    for (size_t i = 0; i < countof(issuers); i++) {
         if (slice_eq_str(issuer, issuers[i]))
             return true;
     }

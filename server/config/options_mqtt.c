@@ -59,9 +59,8 @@ static bool set_max_ack_pending(struct opt_reader *r, void *into, const struct c
     return true;
 }
 
-static bool set_consumer_replicas(struct opt_reader *r, void *into, const struct cfg_entry *e)
+static bool set_consumer_replicas(struct opt_reader *r, void *, const struct cfg_entry *e)
 {
-    (void)into;
     opt_misuse(r, e->value, "consumer_replicas", "consumer replicas setting ignored in this server version");
     return true;
 }

@@ -103,7 +103,7 @@ const char *opt_name_warning(const struct options *o, size_t *skip)
                {"cluster", o->cluster.name},
                {"gateway", o->gateway.name},
                {"JetStream domain", o->jetstream.domain}};
-    const size_t own_count = sizeof own / sizeof own[0];
+    const size_t own_count = countof(own);
     for (size_t i = 0; i < own_count + o->account_count; i++) {
         bool is_account = i >= own_count;
         slice name = is_account ? o->accounts[i - own_count].name : own[i].name;

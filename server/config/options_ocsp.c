@@ -25,7 +25,7 @@ static bool read_mode(struct opt_reader *r, const struct cfg_value *v, enum opt_
     slice name;
     if (!opt_string(r, v, &name))
         return false;
-    for (size_t i = 0; i < sizeof modes / sizeof modes[0]; i++) {
+    for (size_t i = 0; i < countof(modes); i++) {
         if (is_word(name, modes[i].name)) {
             *out = modes[i].mode;
             return true;

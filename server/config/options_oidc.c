@@ -507,7 +507,7 @@ static const char *permissions_fault(const struct permissions_config *p)
     const struct permission_list *lists[] = {&p->publish.allow, &p->publish.deny, &p->subscribe.allow,
                                              &p->subscribe.deny, &p->replies};
     const char *fault = NULL;
-    for (size_t i = 0; fault == NULL && i < sizeof lists / sizeof lists[0]; i++)
+    for (size_t i = 0; fault == NULL && i < countof(lists); i++)
         fault = list_fault(lists[i]);
     return fault;
 }
@@ -529,7 +529,7 @@ static slice find_placeholder(const struct permissions_config *p)
 {
     const struct permission_list *lists[] = {&p->subscribe.allow, &p->subscribe.deny, &p->publish.allow,
                                              &p->publish.deny, &p->replies};
-    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+    for (size_t i = 0; i < countof(lists); i++) {
         for (size_t k = 0; k < lists[i]->count; k++) {
             const slice subject = lists[i]->items[k].subject;
             if (memmem(slice_ptr(subject), subject.len, "{{", 2) != NULL)

@@ -86,7 +86,8 @@ static void apply_operator_defaults(struct opt_reader *r, const struct jwt *t)
 {
     const struct operator_claims *c = &t->operator;
     struct opt_resolver *to = &r->o->operator.resolver;
-    if (r->o->operator.operator_count == 1 && to->kind == OPT_RESOLVER_NONE && c->account_server_url.len> 0) {
+    if (r->o->operator.operator_count == 1 && to->kind == OPT_RESOLVER_NONE &&
+        c->account_server_url.len > 0) {
         const slice parts[] = {c->account_server_url, SLICE_LIT("/accounts/")};
         to->kind = OPT_RESOLVER_URL;
         to->url = arena_concat(r->arena, parts, 2);

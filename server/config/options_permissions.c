@@ -199,9 +199,8 @@ static bool set_reply_subjects(struct opt_reader *r, void *into, const struct cf
 }
 
 /* read_grants takes them all together, after the lists that they extend. */
-static bool skip_grant(struct opt_reader *r, void *into, const struct cfg_entry *e)
+static bool skip_grant(struct opt_reader *, void *, const struct cfg_entry *)
 {
-    (void)r, (void)into, (void)e;
     return true;
 }
 

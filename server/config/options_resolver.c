@@ -129,7 +129,7 @@ static bool read_members(struct opt_reader *r, const struct cfg_map *map, struct
     f->hard_set = v != NULL;
     if ((v = opt_get(map, &keys[KEY_LIMIT])) != NULL && !opt_integer(r, v, &f->to->limit))
         return false;
-    for (size_t i = 0; i < sizeof times / sizeof times[0]; i++) {
+    for (size_t i = 0; i < countof(times); i++) {
         slice text;
         if ((v = opt_get(map, &keys[times[i].key])) == NULL)
             continue;

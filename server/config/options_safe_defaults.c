@@ -3,16 +3,11 @@
 
 enum release { RELEASE_0_6_0, RELEASE_0_7_0 };
 static const char *const releases[] = {[RELEASE_0_6_0] = "0.6.0", [RELEASE_0_7_0] = "0.7.0"};
-#define RELEASE_COUNT (sizeof releases / sizeof releases[0])
+#define RELEASE_COUNT countof(releases)
 
 /* The member of struct options must be a bool, and its path must be that of the key. */
-#define SETS(release, member)                               \
-    {                                                       \
-#member,                                            \
-            _Generic(((struct options *)NULL)->member, bool \
-                     : offsetof(struct options, member)),   \
-            release                                         \
-    }
+#define SETS(release, member) \
+    {#member, _Generic(((struct options *)NULL)->member, bool: offsetof(struct options, member)), release}
 
 /* A value sets the keys of its release and of all earlier ones. The rows of a published release never change:
  * a new key gets the next release. docs/security.md has a row for each key. */
@@ -29,7 +24,7 @@ static const struct safe_key {
     SETS(RELEASE_0_6_0, hardening.discard_unchecked_wills),
     SETS(RELEASE_0_6_0, hardening.limit_consumers),
 };
-#define KEY_COUNT (sizeof safe_keys / sizeof safe_keys[0])
+#define KEY_COUNT countof(safe_keys)
 
 /* Returns the i-th key that the value sets, or NULL. */
 static const struct safe_key *key_of(slice value, size_t i)

@@ -245,11 +245,8 @@ static bool set_tls(struct opt_reader *r, void *into, const struct cfg_entry *e)
 }
 
 /* Taken before all other keys, by opt_read_server. */
-static bool set_nothing(struct opt_reader *r, void *into, const struct cfg_entry *e)
+static bool set_nothing(struct opt_reader *, void *, const struct cfg_entry *)
 {
-    (void)r;
-    (void)into;
-    (void)e;
     return true;
 }
 

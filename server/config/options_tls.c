@@ -346,10 +346,9 @@ static bool read_store_text(struct opt_reader *r, const struct cfg_entry *e, con
     return out->len > 0;
 }
 
-static bool set_store(struct opt_reader *r, void *into, const struct cfg_entry *e)
+static bool set_store(struct opt_reader *r, void *, const struct cfg_entry *e)
 {
     slice store;
-    (void)into;
     if (!read_store_text(r, e, "cert_store", &store))
         return false;
     bool known = slice_eq_str(store, "windowscurrentuser") || slice_eq_str(store, "windowslocalmachine");
@@ -360,10 +359,9 @@ static bool set_store(struct opt_reader *r, void *into, const struct cfg_entry *
 }
 
 /* The others have a meaning beside cert_store alone: they are judged and not used. */
-static bool set_match_by(struct opt_reader *r, void *into, const struct cfg_entry *e)
+static bool set_match_by(struct opt_reader *r, void *, const struct cfg_entry *e)
 {
     slice by;
-    (void)into;
     if (!read_store_text(r, e, "cert_match_by", &by))
         return false;
     bool known = slice_eq_str(by, "issuer") || slice_eq_str(by, "subject") || slice_eq_str(by, "thumbprint");
@@ -372,17 +370,15 @@ static bool set_match_by(struct opt_reader *r, void *into, const struct cfg_entr
     return known;
 }
 
-static bool set_match(struct opt_reader *r, void *into, const struct cfg_entry *e)
+static bool set_match(struct opt_reader *r, void *, const struct cfg_entry *e)
 {
     slice match;
-    (void)into;
     return read_store_text(r, e, "cert_match", &match);
 }
 
-static bool set_ca_match(struct opt_reader *r, void *into, const struct cfg_entry *e)
+static bool set_ca_match(struct opt_reader *r, void *, const struct cfg_entry *e)
 {
     const struct cfg_value *v = e->value;
-    (void)into;
     for (size_t i = 0; v->type == CFG_LIST && i < v->list->count; i++) {
         if (v->list->items[i]->type != CFG_STRING) {
             opt_error(r, v,
@@ -393,9 +389,8 @@ static bool set_ca_match(struct opt_reader *r, void *into, const struct cfg_entr
     return true;
 }
 
-static bool set_match_skip(struct opt_reader *r, void *into, const struct cfg_entry *e)
+static bool set_match_skip(struct opt_reader *r, void *, const struct cfg_entry *e)
 {
-    (void)into;
     if (e->value->type != CFG_BOOL)
         opt_error(r, e->value, "expected 'cert_match_skip_invalid' to be a boolean");
     return e->value->type == CFG_BOOL;

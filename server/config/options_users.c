@@ -28,7 +28,7 @@ static unsigned connection_type(slice name)
                  {"MQTT", ACCOUNT_CONN_MQTT},
                  {"MQTT_WS", ACCOUNT_CONN_MQTT_WS},
                  {"IN_PROCESS", ACCOUNT_CONN_IN_PROCESS}};
-    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++)
+    for (size_t i = 0; i < countof(types); i++)
         if (slice_eq_str(name, types[i].name))
             return types[i].bit;
     return 0;

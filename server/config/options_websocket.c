@@ -216,7 +216,7 @@ static const char *check_header(const struct options *o, const struct opt_pair *
 {
     static const char *const taken[] = {"host", "content-length", "connection", "upgrade", "nats-no-masking"};
     static const char prefix[] = "sec-websocket-";
-    for (size_t i = 0; i < sizeof taken / sizeof taken[0]; i++) {
+    for (size_t i = 0; i < countof(taken); i++) {
         if (is(h->key, taken[i]))
             return text_or_oom_error(
                 arena_printf(o->arena, "websocket: invalid header \"%.*s\" not allowed", OPT_S(h->key)));

@@ -219,7 +219,7 @@ const char *options_check(const struct options *o)
         opt_check_names,    opt_check_algorithms,
     };
     const char *text = NULL;
-    for (size_t i = 0; i < sizeof checks / sizeof checks[0] && text == NULL; i++)
+    for (size_t i = 0; i < countof(checks) && text == NULL; i++)
         text = checks[i](o);
     return text;
 }

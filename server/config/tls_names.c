@@ -1,3 +1,4 @@
+#include "base/array.h"
 #include "server/config/tls_names.h"
 
 const struct tls_name tls_suites[] = {
@@ -27,7 +28,7 @@ const struct tls_name tls_suites[] = {
     {"TLS_ECDHE_ECDSA_WITH_RC4_128_SHA", NULL, TLS_SUITE_INSECURE},
     {"TLS_ECDHE_RSA_WITH_RC4_128_SHA", NULL, TLS_SUITE_INSECURE},
 };
-const size_t tls_suite_count = sizeof tls_suites / sizeof tls_suites[0];
+const size_t tls_suite_count = countof(tls_suites);
 
 const struct tls_name tls_curves[] = {
     {"X25519MLKEM768", "X25519MLKEM768", TLS_CURVE_HYBRID},
@@ -38,7 +39,7 @@ const struct tls_name tls_curves[] = {
     {"CurveP384", "P-384", TLS_CURVE},
     {"CurveP521", "P-521", TLS_CURVE},
 };
-const size_t tls_curve_count = sizeof tls_curves / sizeof tls_curves[0];
+const size_t tls_curve_count = countof(tls_curves);
 
 static const struct tls_name *find(const struct tls_name *table, size_t count, slice name)
 {

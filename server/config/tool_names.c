@@ -1,4 +1,5 @@
 /* The words on the command line that select a tool. */
+#include "base/array.h"
 #include "base/spelling.h"
 #include "server/commands/cli/table.h"
 #include "server/config/flags.h"
@@ -38,7 +39,7 @@ static bool has_name(const char *names, slice word)
 static const struct option_row *option_of(slice name)
 {
     bool negated = slice_starts(name, SLICE_LIT("no-"));
-    for (size_t i = 0; i < sizeof options / sizeof options[0]; i++) {
+    for (size_t i = 0; i < countof(options); i++) {
         if (has_name(options[i].names, name) ||
             (negated && options[i].value == NULL && has_name(options[i].names, slice_from(name, 3))))
             return &options[i];
@@ -49,7 +50,7 @@ static const struct option_row *option_of(slice name)
 void tools_print_usage(void)
 {
     puts("Commands (midge COMMAND --help describes each):");
-    for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++)
+    for (size_t i = 0; i < countof(commands); i++)
         printf("    %-32.*s %.*s\n", (int)strcspn(commands[i].names, " "), commands[i].names,
                (int)strcspn(commands[i].summary, ".\n"), commands[i].summary);
     puts("\nmidge --advice is like -t, and also lists what else can be hardened.\n");
@@ -64,7 +65,7 @@ static slice name_of(const char *arg)
 
 static const char *tool_of(const char *word)
 {
-    for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
+    for (size_t i = 0; i < countof(commands); i++) {
         if (has_name(commands[i].names, slice_str(word)))
             return commands[i].tool;
     }
@@ -137,7 +138,7 @@ slice tools_nearest(slice word)
 {
     struct spelling s = spelling_of(word);
     s.slips += word.len == 3; /* Allow one more typing error in a word of three letters, such as "pbu". */
-    for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
+    for (size_t i = 0; i < countof(commands); i++) {
         if (has_name(commands[i].names, word))
             return word;
         for (const char *names = commands[i].names; *names != '\0';) {

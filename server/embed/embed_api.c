@@ -208,7 +208,7 @@ static int create_control_thread(struct midge_server *s)
      * handler. */
     static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS};
     pthread_sigmask(SIG_SETMASK, NULL, &before);
-    for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++)
+    for (size_t i = 0; i < countof(faults); i++)
         sigdelset(&all, faults[i]);
     pthread_sigmask(SIG_BLOCK, &all, NULL);
     int rc = pthread_create(&s->control, NULL, embed_control, s);

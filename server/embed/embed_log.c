@@ -10,9 +10,9 @@ static _Thread_local bool in_callback;
 
 static void forward_log_line(void *ctx, enum log_level level, const struct log_names *names, slice text)
 {
-    static const enum midge_log_level levels[] = {
-        [LOG_FTL] = MIDGE_LOG_FATAL, [LOG_ERR] = MIDGE_LOG_ERROR, [LOG_WRN] = MIDGE_LOG_WARNING,
-        [LOG_INF] = MIDGE_LOG_INFO,  [LOG_DBG] = MIDGE_LOG_DEBUG, [LOG_TRC] = MIDGE_LOG_TRACE};
+    static const enum midge_log_level levels[] = {[LOG_FTL] = MIDGE_LOG_FATAL,   [LOG_ERR] = MIDGE_LOG_ERROR,
+                                                  [LOG_WRN] = MIDGE_LOG_WARNING, [LOG_INF] = MIDGE_LOG_INFO,
+                                                  [LOG_DBG] = MIDGE_LOG_DEBUG,   [LOG_TRC] = MIDGE_LOG_TRACE};
     struct embed_log *l = ctx;
     pthread_mutex_lock(&l->lock);
     if (level == LOG_FTL && l->fatal.text[0] == '\0')

@@ -26,16 +26,13 @@ bool http_is_at_proxy(const struct http_transfer *t)
     return t->proxy != NULL && status / 100 != 2;
 }
 
-static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_sockaddr *address)
+static curl_socket_t open_socket(void *, curlsocktype, struct curl_sockaddr *address)
 {
-    (void)ctx;
-    (void)purpose;
     return socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
 }
 
-static CURLcode before_handshake(CURL *easy, void *ssl, void *ctx)
+static CURLcode before_handshake(CURL *, void *ssl, void *ctx)
 {
-    (void)easy;
     struct http_transfer *t = ctx;
     struct http_connection *c = t->connection;
     char reason[HTTP_ERROR_MAX] = "";

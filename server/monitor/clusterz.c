@@ -13,7 +13,6 @@
 #define PAGE_DEFAULT 50
 #define PAGE_MAX     500
 #define SEARCH_MAX   256 /* bytes */
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 #define KEY_OF(name, key) key,
 static const char *const number_keys[SURVEY_NUMBER_COUNT] = {SURVEY_NUMBERS(KEY_OF)};
@@ -264,10 +263,9 @@ static void on_survey(struct survey_waiter *waiter, struct survey *s)
     view_end_in_job(a, l, write_clusterz, z);
 }
 
-static void request_survey_on_first_loop(struct net_task *task, struct net_loop *l)
+static void request_survey_on_first_loop(struct net_task *task, struct net_loop *)
 {
     struct clusterz *z = CONTAINER_OF(task, struct clusterz, task);
-    (void)l;
     surveyor_get(z->ask->monitor->surveyor, &z->waiter);
 }
 
@@ -293,9 +291,9 @@ static void read_query(struct query *q, void *into)
     struct clusterz *z = into;
     for (int i = 0; i < SURVEY_STATES; i++)
         states[i] = survey_state_name((enum survey_state)i);
-    z->list = (enum list)read_choice(q, "list", lists, COUNT(lists), NO_LIST);
-    z->state = read_choice(q, "state", states, COUNT(states), SURVEY_STATES);
-    z->order = read_choice(q, "sort", orders, COUNT(orders), BY_STATE);
+    z->list = (enum list)read_choice(q, "list", lists, countof(lists), NO_LIST);
+    z->state = read_choice(q, "state", states, countof(states), SURVEY_STATES);
+    z->order = read_choice(q, "sort", orders, countof(orders), BY_STATE);
     z->search = slice_first(query_string(q, "search"), SEARCH_MAX);
     z->account = query_string(q, "acc");
     z->stream = query_string(q, "stream");

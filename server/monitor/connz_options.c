@@ -79,7 +79,7 @@ static bool find_order(struct connz_options *o)
         {"stop", CONNZ_BY_STOP},
         {"reason", CONNZ_BY_REASON},
     };
-    for (size_t i = 0; i < sizeof orders / sizeof orders[0]; i++) {
+    for (size_t i = 0; i < countof(orders); i++) {
         if (slice_eq_str(o->sort, orders[i].name)) {
             o->order = orders[i].order;
             return true;

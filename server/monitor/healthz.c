@@ -48,7 +48,7 @@ static const struct codec_json_table table =
 
 static bool is_option(slice name)
 {
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+    for (size_t i = 0; i < countof(rows); i++) {
         if (slice_eq_str(name, rows[i].name))
             return true;
     }
@@ -65,7 +65,7 @@ static slice unknown_member(slice body)
     while (is_object && codec_json_next(&p, &key) == CODEC_JSON_KEY) {
         const enum codec_json_event first = codec_json_next(&p, &value);
         bool is_known = codec_json_key_is(&key, SLICE_LIT("exact_match")); /* It belongs to the filter. */
-        for (size_t i = 0; !is_known && i < sizeof rows / sizeof rows[0]; i++)
+        for (size_t i = 0; !is_known && i < countof(rows); i++)
             is_known = codec_json_key_is(&key, slice_str(rows[i].name));
         if (first == CODEC_JSON_TRUE && !is_known)
             return slice_make(key.text.ptr + 1, key.text.len - 2);

@@ -426,11 +426,10 @@ static size_t on_bytes(struct net_conn *conn, slice in)
 
 /* ---- the connection ---- */
 
-static void on_sunk(struct net_conn *conn)
+static void on_sunk(struct net_conn *)
 {
     /* HTTP connections never ask the network layer to read a payload directly into a buffer, so this callback
      * has nothing to do. */
-    (void)conn;
 }
 
 static void on_tls_handshake_done(struct net_conn *conn, const char *error)
@@ -445,10 +444,9 @@ static void on_tls_handshake_done(struct net_conn *conn, const char *error)
     net_conn_close(conn, 0);
 }
 
-static void on_down(struct net_conn *conn, enum net_down why, int err)
+static void on_down(struct net_conn *conn, enum net_down why, int)
 {
     struct http_conn *c = conn_of(conn);
-    (void)err;
     /* At shutdown, a response that is being sent is still completed. */
     if (why == NET_DOWN_SHUTDOWN) {
         net_disarm(conn->loop, &c->timer);
@@ -458,25 +456,18 @@ static void on_down(struct net_conn *conn, enum net_down why, int err)
 }
 
 /* Handles a missed write deadline: closes the connection if nothing was written in that time. */
-static void on_late(struct net_conn *conn, size_t chunks, size_t bytes, bool wrote)
+static void on_late(struct net_conn *conn, size_t, size_t, bool wrote)
 {
-    (void)chunks;
-    (void)bytes;
     if (!wrote)
         net_conn_close(conn, 0);
 }
 
-static void on_caught_up(struct net_conn *conn, int64_t took_ns, size_t chunks, size_t bytes)
+static void on_caught_up(struct net_conn *, int64_t, size_t, size_t)
 {
-    (void)conn;
-    (void)took_ns;
-    (void)chunks;
-    (void)bytes;
 }
 
-static void on_attention(struct net_conn *conn)
+static void on_attention(struct net_conn *)
 {
-    (void)conn;
 }
 
 static void on_closed(struct net_conn *conn)
@@ -547,10 +538,9 @@ static void on_accepted(struct net_loop *l, struct env_pipe *pipe, void *ctx)
 
 /* ---- the server ---- */
 
-static void on_accept_error(int err, int sleep_ms, void *ctx)
+static void on_accept_error(int err, int, void *ctx)
 {
     struct http_server *s = ctx;
-    (void)sleep_ms;
     log_limited_key(s->config.log, LOG_ERR, SLICE_LIT("monitoring"), "monitoring: http: Accept error: %s",
                     strerror(-err));
 }

@@ -56,7 +56,7 @@ static void write_disabled(struct view_request *a)
     codec_json_put_uint(w, "max_storage", 0);
     codec_json_object_end(w);
     static const char *const zeros[] = {"streams", "consumers", "messages", "bytes", "total"};
-    for (size_t i = 0; i < sizeof zeros / sizeof zeros[0]; i++)
+    for (size_t i = 0; i < countof(zeros); i++)
         codec_json_put_uint(w, zeros[i], 0);
     codec_json_object_end(w);
     view_end(a, a->home);

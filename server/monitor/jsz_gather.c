@@ -220,11 +220,9 @@ bool jsz_shows(const struct jsz *z, slice account)
 }
 
 /* Counts a stream that is on disk but is not served, if it belongs to the requested account. */
-static void count_unserved(void *ctx, slice account, slice stream, const char *why)
+static void count_unserved(void *ctx, slice account, slice, const char *)
 {
     struct jsz *z = ctx;
-    (void)stream;
-    (void)why;
     z->unserved += slice_eq(account, z->options.account);
 }
 
@@ -329,20 +327,18 @@ static void finish_with_cached_totals(struct view_request *a)
     free(s);
 }
 
-static void on_summed(struct net_task *task, struct net_loop *l)
+static void on_summed(struct net_task *task, struct net_loop *)
 {
     struct summing *s = CONTAINER_OF(task, struct summing, task);
-    (void)l;
     cache_totals(s->ask->monitor, &s->stats);
     s->done(s->ask, &s->stats);
     free_meta_json(&s->stats);
     free(s);
 }
 
-static void sum_accounts_on_api_loop(struct net_task *task, struct net_loop *l)
+static void sum_accounts_on_api_loop(struct net_task *task, struct net_loop *)
 {
     struct summing *s = CONTAINER_OF(task, struct summing, task);
-    (void)l;
     js_view_accounts(s->node, add_sum, &s->stats);
     adjust_storage_for_tier(s->node, &s->stats);
     describe_meta(s->ask, &s->stats, 2);

@@ -19,7 +19,6 @@
 
 #define METRICS_ACCOUNTS 256
 #define PREFIX_MAX       64 /* bytes */
-#define COUNT(array)     (sizeof(array) / sizeof((array)[0]))
 
 /* ---- subsz ---- */
 
@@ -102,7 +101,7 @@ static double account_detail_value(const struct view_request *ask, const struct 
         1,
         ask->monitor->jetstream != NULL && js != NULL && js->enabled,
     };
-    const size_t first_limit = COUNT(state);
+    const size_t first_limit = countof(state);
     if (which < first_limit)
         return state[which];
     if (claims == NULL)
@@ -133,7 +132,7 @@ static void put_account_details(const struct metrics *m, const struct view_reque
         {"accountz_limit_conn", "Client connections that the JWT allows; -1: no limit."},
         {"accountz_limit_leaf", "Leaf node connections that the JWT allows; -1: no limit."},
     };
-    for (size_t row = 0; row < COUNT(rows); row++) {
+    for (size_t row = 0; row < countof(rows); row++) {
         bool declared = false;
         for (size_t i = 0; i < count; i++) {
             double value = account_detail_value(ask, t, chosen[i], row);
@@ -171,7 +170,7 @@ static void put_accounts(const struct metrics *m, const struct view_request *ask
     };
     const struct account *chosen[METRICS_ACCOUNTS];
     size_t total, count = choose_accounts(t, chosen, &total);
-    for (size_t row = 0; row < sizeof rows / sizeof rows[0]; row++) {
+    for (size_t row = 0; row < countof(rows); row++) {
         metrics_declare(m, rows[row][0], rows[row][1]);
         for (size_t i = 0; i < count; i++) {
             metrics_begin_sample(m, rows[row][0]);
@@ -301,7 +300,7 @@ static const struct {
     {MONITOR_LEAFZ, metrics_put_leafz, ""},
     {MONITOR_GATEWAYZ, metrics_put_gatewayz, ""},
 };
-enum { VIEWS = sizeof views / sizeof views[0] };
+enum { VIEWS = countof(views) };
 
 /* The state of one /metrics request. It lives in its own arena until the text is written. */
 struct scrape {
@@ -414,7 +413,7 @@ static void put_in_process_series(const struct metrics *m, struct view_request *
     put_fsync_histogram(m, h->env->disk);
     put_budgets(m, h->env);
     put_refused_logins(m, h);
-    for (size_t row = 0; row < COUNT(issuer_rows); row++)
+    for (size_t row = 0; row < countof(issuer_rows); row++)
         oidc_service_each(h->oidc_keys, put_issuer, &(struct issuer_row){m, row, false});
 }
 

@@ -12,8 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-#define ROW_BYTES    5120 /* The samples of a stream or consumer with short names fit into so many bytes. */
+#define ROW_BYTES 5120 /* The samples of a stream or consumer with short names fit into so many bytes. */
 
 struct writer {
     const struct metrics *m;
@@ -159,7 +158,7 @@ static void put_accounts(struct writer *w)
         {"account_max_memory", "Bytes of memory that the account may use; -1: no limit.", 0},
         {"account_max_storage", "Bytes on disk that the account may use; -1: no limit.", 0},
     };
-    for (size_t m = 0; m < COUNT(all); m++) {
+    for (size_t m = 0; m < countof(all); m++) {
         for (size_t i = 0; i < at_most(w->z->account_count, METRICS_ROWS); i++) {
             const struct js_account_view *a = &w->z->accounts[i];
             const double values[] = {(double)a->memory, (double)a->storage, (double)a->max_memory,
@@ -188,7 +187,7 @@ static void put_streams(struct writer *w)
         {"stream_limit_bytes", "Bytes that the stream may hold; -1: no limit.", AT(limits.max_bytes)},
     };
 #undef AT
-    for (size_t m = 0; m < COUNT(all); m++) {
+    for (size_t m = 0; m < countof(all); m++) {
         for (size_t i = 0; i < w->rows.count; i++) {
             if (!w->rows.streams[i].has_state) /* The stream cannot read its files. */
                 continue;
@@ -206,7 +205,7 @@ static void put_refused_and_skipped(struct writer *w)
          "Republished or pushed messages that the stream has refused on this server.",
          offsetof(struct stream_row, state.refused_copies)},
     };
-    for (size_t m = 0; m < COUNT(all); m++) {
+    for (size_t m = 0; m < countof(all); m++) {
         for (size_t i = 0; i < w->rows.count; i++) {
             if (number_at(&w->rows.streams[i], &all[m]) > 0) {
                 begin_stream_sample(w, &all[m], &w->rows.streams[i]);
@@ -236,7 +235,7 @@ static void put_repairs(struct writer *w)
         {"stream_repaired_messages", "Messages restored from other replicas since the stream was opened.", 0},
         {"stream_lost_messages", "Damaged messages that no replica had, at most.", 0},
     };
-    for (size_t m = 0; m < COUNT(all); m++) {
+    for (size_t m = 0; m < countof(all); m++) {
         for (size_t i = 0; i < w->rows.count; i++) {
             const struct repair_row *r = &w->rows.streams[i].group.repair;
             const double values[] = {r->damaged, r->missing, r->repaired, r->lost};
@@ -285,12 +284,12 @@ static void put_tiers(struct writer *w)
         {"stream_tier_errors", "Failures since the stream was opened.", 0},
         {"stream_tier_failing", "1: the stream has trouble with its tier now.", 0},
     };
-    for (size_t m = 0; m < COUNT(all); m++) {
+    for (size_t m = 0; m < countof(all); m++) {
         for (size_t i = 0; i < w->rows.count; i++) {
             const struct tiering_row *t = &w->rows.streams[i].state.tier;
-            const double values[COUNT(all)] = {t->local_bytes,    t->remote_bytes, t->object_bytes,
-                                               t->pending_bytes,  t->lag / 1e9,    t->segments,
-                                               t->manifest_bytes, t->errors,       t->problem.len > 0};
+            const double values[countof(all)] = {t->local_bytes,    t->remote_bytes, t->object_bytes,
+                                                 t->pending_bytes,  t->lag / 1e9,    t->segments,
+                                                 t->manifest_bytes, t->errors,       t->problem.len > 0};
             if (!w->rows.streams[i].state.has_tier)
                 continue;
             begin_stream_sample(w, &all[m], &w->rows.streams[i]);
@@ -352,7 +351,7 @@ static void put_mirrors(struct writer *w)
         {"stream_mirror_active_duration_ns", "Nanoseconds since the mirrored stream responded; -1: never.",
          offsetof(struct origin_row, active)},
     };
-    for (size_t m = 0; m < COUNT(all); m++) {
+    for (size_t m = 0; m < countof(all); m++) {
         for (size_t i = 0; i < w->rows.count; i++) {
             const struct origin_row *o = &w->rows.streams[i].mirror;
             if (!w->rows.streams[i].has_mirror)
@@ -378,7 +377,7 @@ static void put_sources(struct writer *w)
     };
     /* The label source_index distinguishes sources that read the same stream with different filters. */
     char index[24];
-    for (size_t m = 0; m < COUNT(all); m++) {
+    for (size_t m = 0; m < countof(all); m++) {
         for (size_t i = 0; i < w->rows.count; i++) {
             const struct origin_row *o = w->rows.streams[i].sources.items;
             for (size_t k = 0; k < w->rows.streams[i].sources.count; k++) {
@@ -440,7 +439,7 @@ static void put_consumers(struct writer *w)
         {"consumer_last_ack_seconds", "Seconds since the last acknowledgement.", AT(floor.age)},
     };
 #undef AT
-    for (size_t m = 0; m < COUNT(all); m++) {
+    for (size_t m = 0; m < countof(all); m++) {
         for (size_t i = 0; i < w->rows.count; i++)
             put_consumer_metric(w, &all[m], &w->rows.streams[i]);
     }
@@ -484,7 +483,7 @@ static void put_consumer_features(struct writer *w)
         {{"consumer_missed_messages", "Unfinished messages that limits have removed under this leader.", 0},
          MISSED},
     };
-    for (size_t m = 0; m < COUNT(all); m++) {
+    for (size_t m = 0; m < countof(all); m++) {
         for (size_t i = 0; i < w->rows.count; i++) {
             for (size_t k = 0; k < w->rows.streams[i].consumers.count; k++) {
                 struct consumer_row *c = (struct consumer_row *)w->rows.streams[i].consumers.items + k;
@@ -492,7 +491,7 @@ static void put_consumer_features(struct writer *w)
                 const struct dead_letter_row *d = &c->dead_letter;
                 const bool has[] = {c->group.replicas.count > 0, c->has_ordering, c->has_dead_letter,
                                     c->missed > 0, true};
-                const double values[COUNT(all)] = {
+                const double values[countof(all)] = {
                     worst_lag(&c->group), o->active_keys,    o->blocked_keys, o->waiting, o->full,
                     d->pending,           d->stored,         d->failures,     d->evicted, d->error.len > 0,
                     c->is_unread,         c->oldest_waiting, c->missed};

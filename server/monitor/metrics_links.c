@@ -12,7 +12,6 @@
 #include <stdio.h>
 
 #define METRICS_LINKS 256
-#define COUNT(array)  (sizeof(array) / sizeof((array)[0]))
 
 struct link_row {
     slice name, account, ip, rtt, start, last_activity;
@@ -65,11 +64,11 @@ static void put_leaf_rows(const struct metrics *m, const struct link_row *list, 
         {"leafz_conn_out_bytes", "Bytes of messages sent."},
         {"leafz_conn_subscriptions_total", "Subscriptions of the other side."},
     };
-    for (size_t row = 0; count > 0 && row < COUNT(rows); row++) {
+    for (size_t row = 0; count > 0 && row < countof(rows); row++) {
         metrics_declare(m, rows[row][0], rows[row][1]);
         for (const struct link_row *l = list; l < list + count; l++) {
-            const double values[COUNT(rows)] = {1,           rtt_seconds(l), l->in_msgs,      l->out_msgs,
-                                                l->in_bytes, l->out_bytes,   l->subscriptions};
+            const double values[countof(rows)] = {1,           rtt_seconds(l), l->in_msgs,      l->out_msgs,
+                                                  l->in_bytes, l->out_bytes,   l->subscriptions};
             metrics_begin_sample(m, rows[row][0]);
             metrics_put_label(m, "account", l->account);
             metrics_put_label(m, "account_id", l->account);
@@ -164,13 +163,13 @@ static void put_gateway_rows(const struct metrics *m, const struct gatewayz_row 
     };
     char name[METRICS_NAME_MAX];
     double now = unix_seconds(z->now);
-    for (size_t row = 0; count > 0 && row < COUNT(rows); row++) {
+    for (size_t row = 0; count > 0 && row < countof(rows); row++) {
         snprintf(name, sizeof name, "gatewayz_%s_gateway_%s", direction, rows[row][0]);
         metrics_declare(m, name, rows[row][1]);
         for (const struct gateway_row *g = list; g < list + count; g++) {
             const struct link_row *l = &g->connection;
             double start = unix_seconds(l->start), last = unix_seconds(l->last_activity);
-            const double values[COUNT(rows)] = {
+            const double values[countof(rows)] = {
                 g->configured, start,      last,        now - start, now - last,   rtt_seconds(l),
                 l->pending,    l->in_msgs, l->out_msgs, l->in_bytes, l->out_bytes, l->subscriptions};
             metrics_begin_sample(m, name);

@@ -101,7 +101,7 @@ static void copy_stream(void *ctx, unsigned loop, struct hosted_stream *h)
     *s = (struct copied_stream){.next = l->streams, .figures = js_view_stream_figures(h)};
     slice *const names[] = {&s->figures.account, &s->figures.name, &s->figures.raft_group,
                             &s->figures.leader};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+    for (size_t i = 0; i < countof(names); i++)
         *names[i] = arena_copy(l->arena, *names[i]);
     struct codec_json_writer w = begin_details(l);
     js_view_stream_details(h, &w);

@@ -8,8 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-#define VARZ_DEPTH   8 /* levels of objects that are converted */
+#define VARZ_DEPTH 8 /* levels of objects that are converted */
 
 static slice unquoted(const struct codec_json_token *string)
 {
@@ -109,7 +108,7 @@ static const char *find_help(const char *const rows[][2], size_t count, const ch
 
 static void put_varz_number(const struct metrics *m, const char *name, const struct codec_json_token *t)
 {
-    const char *help = find_help(number_help, COUNT(number_help), name);
+    const char *help = find_help(number_help, countof(number_help), name);
     /* This member is skipped, because metrics.c writes the connection limit that is in force. */
     if (strcmp(name, "varz_max_connections") != 0)
         metrics_put_number(m, name, help != NULL ? help : "See /varz.", number_of(t));
@@ -118,10 +117,10 @@ static void put_varz_number(const struct metrics *m, const char *name, const str
 static void put_varz_string(const struct metrics *m, const char *name, const struct codec_json_token *t)
 {
     struct js_time time;
-    const char *help = find_help(string_metric_help, COUNT(string_metric_help), name);
+    const char *help = find_help(string_metric_help, countof(string_metric_help), name);
     if (help != NULL)
         put_string(m, name, help, t, 1);
-    help = find_help(time_help, COUNT(time_help), name);
+    help = find_help(time_help, countof(time_help), name);
     if (help != NULL && js_time_read(unquoted(t), &time)) {
         int64_t ms = js_time_ns(time) / 1000000;
         metrics_put_number(m, name, help, (double)ms);
@@ -209,7 +208,7 @@ static const char *const summed[] = {"in_msgs",       "in_bytes",      "out_msgs
 static double put_connections(const struct metrics *m, const char *view, slice json)
 {
     char name[METRICS_NAME_MAX];
-    double sums[COUNT(summed)] = {0}, connections = 0;
+    double sums[countof(summed)] = {0}, connections = 0;
     slice key = SLICE_EMPTY;
     struct codec_json p;
     struct codec_json_token t;
@@ -225,10 +224,10 @@ static double put_connections(const struct metrics *m, const char *view, slice j
         }
         /* Each connection has exactly one member in_msgs. */
         connections += slice_eq(key, SLICE_LIT("in_msgs"));
-        for (size_t i = 0; i < COUNT(summed); i++)
+        for (size_t i = 0; i < countof(summed); i++)
             sums[i] += slice_eq(key, slice_str(summed[i])) ? number_of(&t) : 0;
     }
-    size_t pending = COUNT(summed) - 2;
+    size_t pending = countof(summed) - 2;
     /* /routez has pending_size in place of pending_bytes. */
     sums[pending] += sums[pending + 1];
     for (size_t i = 0; i < pending + (strcmp(view, "leafz") != 0); i++) { /* /leafz has no pending_bytes. */

@@ -49,7 +49,7 @@ static const struct endpoint {
     {"/stacksz", MONITOR_STACKSZ},
 };
 
-enum { ENDPOINTS = sizeof endpoints / sizeof endpoints[0], COUNTED = 11 };
+enum { ENDPOINTS = countof(endpoints), COUNTED = 11 };
 
 static struct log *log_of(const struct monitor *m)
 {

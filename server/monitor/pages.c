@@ -28,7 +28,7 @@ void view_root(struct view_request *a)
     slice base = path_base(a->monitor->base);
     view_count_request(a, MONITOR_ROOT);
     codec_out_put(&a->text.out, slice_str(style));
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+    for (size_t i = 0; i < countof(rows); i++) {
         codec_out_put(&a->text.out, SLICE_LIT("<a href=\"./"));
         text_html(&a->text, base);
         text_printf(&a->text, "%s\">%s <span class=\"endpoint\">%s</span></a>\n",

@@ -8,11 +8,9 @@ struct peers_options {
 };
 
 #define ROW(member, key, type) CODEC_JSON_FIELD(struct peers_options, member, key, type, 0)
-#define OPTIONS(go_name, rows, read)                                                                    \
-    {                                                                                                   \
-        .table = &(const struct codec_json_table)CODEC_JSON_TABLE(go_name, struct peers_options, rows), \
-        .query = (read)                                                                                 \
-    }
+#define OPTIONS(go_name, rows, read)                                                                 \
+    {.table = &(const struct codec_json_table)CODEC_JSON_TABLE(go_name, struct peers_options, rows), \
+     .query = (read)}
 
 /* ---- routez ---- */
 

@@ -52,10 +52,9 @@ static void continue_on_loop(struct scan *s, struct net_loop *to,
 
 /* ---- the end ---- */
 
-static void notify_and_free(struct net_task *task, struct net_loop *l)
+static void notify_and_free(struct net_task *task, struct net_loop *)
 {
     struct scan *s = CONTAINER_OF(task, struct scan, task);
-    (void)l;
     if (s->observer.done != NULL)
         s->observer.done(s->observer.sink.ctx, s->is_complete);
     problem_list_free(&s->list);

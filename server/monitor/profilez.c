@@ -14,9 +14,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define REQUEST_MAX      (15 * NS_PER_SECOND) /* The longest CPU profile that a PROFILEZ request may ask for. */
-#define HTTP_DEFAULT     (30 * NS_PER_SECOND)
-#define HTTP_MAX         (300 * NS_PER_SECOND)
+#define REQUEST_MAX  (15 * NS_PER_SECOND) /* The longest CPU profile that a PROFILEZ request may ask for. */
+#define HTTP_DEFAULT (30 * NS_PER_SECOND)
+#define HTTP_MAX     (300 * NS_PER_SECOND)
 #define HEAP_SAMPLES_MAX 8192
 
 struct profilez_options {
@@ -209,7 +209,7 @@ void view_profilez(struct view_request *a)
     if (!view_read_options(a, &(struct view_option_parser){.table = &table, .query = read_query}, &o))
         return;
     const struct row *row = NULL;
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+    for (size_t i = 0; i < countof(rows); i++) {
         if (slice_eq_str(o.name, rows[i].name))
             row = &rows[i];
     }

@@ -57,10 +57,9 @@ static __attribute__((noinline)) void record_stack(uint64_t *words)
         words[at + i] = (uint64_t)(uintptr_t)frames[OWN_FRAMES + i - 1];
 }
 
-static void on_signal(int sig)
+static void on_signal(int)
 {
     int err = errno;
-    (void)sig;
     atomic_fetch_add(&recording.inside, 1);
     uint64_t *words = atomic_load(&recording.words);
     if (words != NULL)

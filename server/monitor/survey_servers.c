@@ -101,7 +101,7 @@ static double certificate_seconds(const struct varz_row *v, int64_t now)
     const slice all[] = {v->expiry,      v->cluster.expiry,   v->gateway.expiry, v->leaf.expiry,
                          v->mqtt.expiry, v->websocket.expiry, v->earliest_expiry};
     double least = NAN;
-    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
+    for (size_t i = 0; i < countof(all); i++) {
         struct js_time t;
         if (all[i].len == 0 || !js_time_read(all[i], &t) || js_time_is_zero(t))
             continue;

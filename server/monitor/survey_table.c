@@ -64,10 +64,9 @@ static bool copy_entry(struct survey_table *t, const struct js_assignment_view *
     return !arena_failed(t->arena);
 }
 
-static void deliver_table(struct net_task *task, struct net_loop *l)
+static void deliver_table(struct net_task *task, struct net_loop *)
 {
     struct copying *c = CONTAINER_OF(task, struct copying, task);
-    (void)l;
     if (c->failed)
         survey_table_free(c->table);
     c->done(c->ctx, c->failed ? NULL : c->table);

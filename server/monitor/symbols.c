@@ -81,9 +81,8 @@ static void read_table(struct symbols *s, const ElfW(Shdr) * table, const ElfW(S
 }
 
 /* Stores the load address of the first object that dl_iterate_phdr reports, which is the program. */
-static int store_load_address(struct dl_phdr_info *info, size_t size, void *base)
+static int store_load_address(struct dl_phdr_info *info, size_t, void *base)
 {
-    (void)size;
     *(uint64_t *)base = info->dlpi_addr;
     return 1;
 }

@@ -36,10 +36,9 @@ static slice copy_to_arena(struct codec_arena *arena, slice s)
     return slice_make(p, s.len);
 }
 
-static bool begin(struct work *w, struct net_loop *l)
+static bool begin(struct work *w, struct net_loop *)
 {
     struct view_request *a = CONTAINER_OF(w, struct view_request, work);
-    (void)l;
     a->begin(a);
     return false;
 }
@@ -102,10 +101,9 @@ void view_count_request(struct view_request *a, enum monitor_view view)
 /* ---- heavy requests ---- */
 
 /* [home loop] Starts a heavy request that has waited for a slot. */
-static void on_heavy_slot(struct net_task *task, struct net_loop *l)
+static void on_heavy_slot(struct net_task *task, struct net_loop *)
 {
     struct view_request *a = CONTAINER_OF(task, struct view_request, task);
-    (void)l;
     stepper_add(stepper_of(a), &a->work);
 }
 
@@ -160,9 +158,8 @@ static void deliver_result(struct view_request *a)
         release_heavy_slot(m);
 }
 
-static void deliver_on_home_loop(struct net_task *task, struct net_loop *l)
+static void deliver_on_home_loop(struct net_task *task, struct net_loop *)
 {
-    (void)l;
     deliver_result(CONTAINER_OF(task, struct view_request, task));
 }
 

@@ -166,13 +166,12 @@ static bool has_responder_url(X509 *cert)
     return url != NULL;
 }
 
-static bool verify_chain(void *ctx, const STACK_OF(X509) * chain, bool called, slice staple, char *err,
+static bool verify_chain(void *ctx, const STACK_OF(X509) * chain, bool called, slice, char *err,
                          size_t err_size)
 {
     const struct peers *p = ctx;
     char why[OCSP_ERROR_MAX + 64];
     int count = sk_X509_num(chain);
-    (void)staple;
     for (int i = 0; i < count - 1; i++) {
         X509 *cert = sk_X509_value(chain, i);
         if (!has_responder_url(cert) ||

@@ -394,13 +394,12 @@ bool staple_new(struct ocsp *o, enum tls_purpose purpose, const struct opt_tls *
     return ok;
 }
 
-static void run_arm(struct net_task *task, struct net_loop *l)
+static void run_arm(struct net_task *task, struct net_loop *)
 {
     struct arm_task {
         struct net_task task;
         struct ocsp *o;
     } *t = (void *)task;
-    (void)l;
     staples_arm(t->o);
     free(t);
 }
@@ -441,17 +440,13 @@ static bool is_replaced(const struct ocsp *o, const struct staple_watch *w, enum
     return w->purpose == purpose && w->generation < o->generation;
 }
 
-static bool is_new(const struct ocsp *o, const struct staple_watch *w, enum tls_purpose purpose)
+static bool is_new(const struct ocsp *o, const struct staple_watch *w, enum tls_purpose)
 {
-    (void)purpose;
     return w->generation == o->generation;
 }
 
-static bool is_any(const struct ocsp *o, const struct staple_watch *w, enum tls_purpose purpose)
+static bool is_any(const struct ocsp *, const struct staple_watch *, enum tls_purpose)
 {
-    (void)purpose;
-    (void)o;
-    (void)w;
     return true;
 }
 

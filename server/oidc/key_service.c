@@ -253,10 +253,9 @@ static void start_due_fetches(void *ctx)
     pthread_mutex_unlock(&s->lock);
 }
 
-static void on_wake(struct net_task *task, struct net_loop *loop)
+static void on_wake(struct net_task *task, struct net_loop *)
 {
     struct service *s = CONTAINER_OF(task, struct service, wake);
-    (void)loop;
     pthread_mutex_lock(&s->lock);
     s->woken = false;
     pthread_mutex_unlock(&s->lock);

@@ -1,6 +1,7 @@
 #include "server/oidc/saved_keys.h"
 
 #include "base/arena.h"
+#include "base/array.h"
 #include "base/config_tree.h"
 #include "base/make_path.h"
 
@@ -30,7 +31,7 @@ static bool path_of(slice directory, const struct oidc_issuer *issuer, char path
     char name[2 * sizeof digest + 1];
     crypto_hash_sha256_state h;
     crypto_hash_sha256_init(&h);
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+    for (size_t i = 0; i < countof(parts); i++) {
         crypto_hash_sha256_update(&h, slice_ptr(parts[i]), parts[i].len);
         crypto_hash_sha256_update(&h, (const uint8_t *)"", 1);
     }

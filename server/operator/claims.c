@@ -186,9 +186,8 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
 
 /* ---- periodic expiry and synchronization ---- */
 
-static void run_expiry(struct jwt_account_task *task, struct jwt_account_work *w)
+static void run_expiry(struct jwt_account_task *, struct jwt_account_work *w)
 {
-    (void)task;
     if (w->resolver != NULL)
         resolver_expire(w->resolver, w->now);
 }
@@ -343,12 +342,12 @@ static bool subscribe(struct claims *c)
         {"$SYS.REQ.ACCOUNT.*.CLAIMS.LOOKUP", "", CLAIMS_LOOKUP, FULL},
         {CLAIMS_PACK_SUBJECT, CLAIMS_PACK_QUEUE, CLAIMS_PACK, FULL},
     };
-    _Static_assert(sizeof wanted / sizeof wanted[0] == CLAIMS_SUBS, "each has a place in `subs`");
+    _Static_assert(countof(wanted) == CLAIMS_SUBS, "each has a place in `subs`");
     int mine = ALL | (c->resolver.kind == OPT_RESOLVER_FULL    ? FOLDER | FULL
                       : c->resolver.kind == OPT_RESOLVER_CACHE ? FOLDER
                                                                : 0);
     bool ok = true;
-    for (size_t i = 0; i < sizeof wanted / sizeof wanted[0]; i++) {
+    for (size_t i = 0; i < countof(wanted); i++) {
         bool needed = (wanted[i].who & mine) != 0;
         if (needed && c->subs[i] == NULL) {
             c->subs[i] = internal_sub_subscribe(&c->box, c->account, slice_str(wanted[i].subject),
@@ -429,10 +428,9 @@ void claims_start(struct claims *c)
     apply_resolver(c);
 }
 
-static void on_reload(struct net_task *task, struct net_loop *l)
+static void on_reload(struct net_task *task, struct net_loop *)
 {
     struct claims *c = (struct claims *)(void *)((uint8_t *)task - offsetof(struct claims, reload));
-    (void)l;
     atomic_store(&c->reload_posted, false);
     if (c->running)
         apply_resolver(c);

@@ -305,7 +305,7 @@ static bool put_line(struct claims_call *c, slice prefix, slice account, uint8_t
     const slice parts[] = {slice_make(&all, sizeof all), prefix, account, SLICE_LIT("|"),
                            slice_make(text, len)};
     const bool has_text = text != NULL && len > 0;
-    for (size_t i = 0; has_text && i < sizeof parts / sizeof parts[0]; i++)
+    for (size_t i = 0; has_text && i < countof(parts); i++)
         codec_out_put(&c->texts, parts[i]);
     free(text);
     return has_text;
@@ -328,9 +328,8 @@ struct packing {
     size_t seen, first, end;
 };
 
-static void count_deletion(void *ctx, slice account)
+static void count_deletion(void *ctx, slice)
 {
-    (void)account;
     ((struct packing *)ctx)->end++;
 }
 

@@ -60,11 +60,10 @@ static void sweep(struct jwt_account_demands *d, int64_t now)
     table_sweep(&d->demands, is_current, &now);
 }
 
-static void on_outcome(struct net_task *task, struct net_loop *l)
+static void on_outcome(struct net_task *task, struct net_loop *)
 {
     struct demand *e = CONTAINER_OF(task, struct demand, wish.task);
     struct jwt_account_demands *d = e->set;
-    (void)l;
     pthread_mutex_lock(&d->lock);
     e->pending = false;
     if (!e->wish.busy)

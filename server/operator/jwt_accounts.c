@@ -613,11 +613,10 @@ static void arm(struct jwt_accounts *t)
         net_arm(t->loop, &t->timer, t->loop->now + wait, on_time, t);
 }
 
-static void on_kick(struct net_task *task, struct net_loop *l)
+static void on_kick(struct net_task *task, struct net_loop *)
 {
     struct jwt_accounts *t =
         (struct jwt_accounts *)(void *)((uint8_t *)task - offsetof(struct jwt_accounts, kick));
-    (void)l;
     atomic_store(&t->kicked, false);
     if (t->loop != NULL)
         arm(t);
@@ -693,11 +692,10 @@ struct account_searches *jwt_accounts_searches(struct jwt_accounts *t)
     return &t->searches;
 }
 
-static void on_load_request(struct net_task *task, struct net_loop *l)
+static void on_load_request(struct net_task *task, struct net_loop *)
 {
     struct account_load_request *w = (struct account_load_request *)task;
     struct jwt_accounts *t = w->owner;
-    (void)l;
     w->next = NULL;
     if (t->loop == NULL) {
         refuse(t, w);

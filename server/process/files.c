@@ -1,3 +1,4 @@
+#include "base/array.h"
 #include "server/process/files.h"
 #include "base/arena.h"
 #include "base/errtext.h"
@@ -126,7 +127,7 @@ static int put_ports(struct codec_out *out, const struct files_port *ports, size
     struct codec_json_writer w = codec_json_writer_on(out);
     int rc = 0;
     codec_json_object(&w);
-    for (size_t k = 0; k < sizeof kinds / sizeof kinds[0]; k++) {
+    for (size_t k = 0; k < countof(kinds); k++) {
         bool any = false;
         for (size_t i = 0; i < count && rc == 0; i++) {
             if (strcmp(ports[i].kind, kinds[k]) != 0)

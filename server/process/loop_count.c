@@ -1,5 +1,6 @@
 #include "server/process/loop_count.h"
 
+#include "base/array.h"
 #include "base/log.h"
 #include "net/loop.h"
 #include "server/process/processors.h"
@@ -26,7 +27,7 @@ unsigned loop_count_within(unsigned wanted, struct process_limits limits, struct
                   {limits.threads, 8, "threads"}};
     const struct share *tightest = NULL;
     unsigned count = wanted;
-    for (const struct share *s = shares; s < shares + sizeof shares / sizeof *shares; s++) {
+    for (const struct share *s = shares; s < shares + countof(shares); s++) {
         int64_t fitting = s->limit > s->for_one_loop ? s->limit / s->for_one_loop : 1;
         if (s->limit > 0 && fitting < count) {
             count = (unsigned)fitting;

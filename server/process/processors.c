@@ -1,5 +1,6 @@
 #include "server/process/processors.h"
 
+#include "base/array.h"
 #include "base/memory_budget.h"
 #include "server/process/address_limits.h"
 
@@ -184,9 +185,8 @@ static double cgroup_v2_socket_memory(const char *folder)
 }
 
 /* Version 1 does not count socket buffers toward the limit. */
-static double cgroup_v1_socket_memory(const char *folder)
+static double cgroup_v1_socket_memory(const char *)
 {
-    (void)folder;
     return NO_LIMIT;
 }
 
@@ -204,7 +204,7 @@ int64_t memory_limit_of_environment(void)
     if (text == NULL || text[0] < '0' || text[0] > '9')
         return 0;
     long long n = strtoll(text, &unit, 10);
-    for (unsigned i = 0; i < sizeof units / sizeof units[0]; i++) {
+    for (unsigned i = 0; i < countof(units); i++) {
         if (*unit == '\0' || strcmp(unit, units[i]) == 0)
             return n < INT64_MAX >> (10 * i) ? n << (10 * i) : 0;
     }

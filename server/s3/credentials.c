@@ -268,7 +268,7 @@ bool s3_container_url_is_safe(const char *text)
     uint8_t address[4];
     if (http_url_parse(slice_str(text), &url) != NULL)
         return false;
-    for (size_t i = 0; i < sizeof agents / sizeof agents[0]; i++) {
+    for (size_t i = 0; i < countof(agents); i++) {
         if (strcmp(url.host, agents[i]) == 0)
             return true;
     }

@@ -1,4 +1,5 @@
 #include "base/arena.h"
+#include "base/array.h"
 #include "base/url.h"
 #include "net/http_head.h"
 #include "server/s3/s3_private.h"
@@ -373,7 +374,7 @@ static bool s3_remove(struct bucket *b, const char *key, struct bucket_error *e)
 static bool list_page(struct s3 *s, const char *prefix, char token[S3_TOKEN_MAX], bucket_key_fn fn, void *ctx,
                       struct bucket_error *e)
 {
-    struct byte_buf query = {0};
+    SCOPED_BUF query = {0};
     s3_printf(&query, "%s", token[0] != '\0' ? "continuation-token=" : "");
     s3_put_encoded(&query, slice_str(token), false);
     s3_printf(&query, "%slist-type=2&prefix=", token[0] != '\0' ? "&" : "");
@@ -384,7 +385,6 @@ static bool list_page(struct s3 *s, const char *prefix, char token[S3_TOKEN_MAX]
         perform(s, &c, e) && (s3_xml_listing(codec_out_slice(&c.reply.body), s->prefix, fn, ctx, token) ||
                               bucket_fail(e, "the bucket's listing is malformed"));
     free(c.reply.body.ptr);
-    buf_free(&query);
     return ok;
 }
 
@@ -441,7 +441,7 @@ static slice split_url(slice url, slice *prefix)
 static slice region_of(const struct s3_config *c)
 {
     const slice choices[] = {c->region, s3_variable(c, "AWS_REGION"), s3_variable(c, "AWS_DEFAULT_REGION")};
-    for (size_t i = 0; i < sizeof choices / sizeof choices[0]; i++) {
+    for (size_t i = 0; i < countof(choices); i++) {
         if (choices[i].len > 0)
             return choices[i];
     }
@@ -541,7 +541,7 @@ struct bucket *s3_open(const struct s3_config *config)
     slice *texts[] = {&c->url,        &c->endpoint,   &c->region,        &c->address_style, &c->ca_file,
                       &c->access_key, &c->secret_key, &c->session_token, &c->encryption,    &c->kms_key_id};
     find_address(s);
-    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+    for (size_t i = 0; i < countof(texts); i++)
         *texts[i] = arena_copy(arena, *texts[i]);
     pthread_mutex_init(&s->lock, NULL);
     if (!arena_failed(arena))

@@ -3,6 +3,7 @@
  *
  * Google Cloud Storage ignores If-None-Match in a write, and refuses its own condition beside any x-amz
  * header. So a conditional write to it uses Google's names for the same algorithm. */
+#include "base/array.h"
 #include "server/s3/s3_private.h"
 
 #include <openssl/hmac.h>
@@ -92,7 +93,7 @@ static void put_headers(const struct s3_signed *r, const char *stamp, const char
         {"x-goog-date", slice_str(stamp), false},
         {"x-goog-if-generation-match", r->if_none_match.len > 0 ? SLICE_LIT("0") : SLICE_EMPTY, false},
     };
-    for (const struct header *h = sorted; h < sorted + sizeof sorted / sizeof sorted[0]; h++) {
+    for (const struct header *h = sorted; h < sorted + countof(sorted); h++) {
         if (h->value.len == 0 || slice_starts(slice_str(h->name), foreign))
             continue;
         s3_printf(canonical, "%s:%.*s\n", h->name, S3_TEXT(h->value));
@@ -105,7 +106,7 @@ static void put_headers(const struct s3_signed *r, const char *stamp, const char
 void s3_sign(const struct s3_signed *r, const struct s3_credentials *c, struct byte_buf *out)
 {
     char stamp[32] = "", hash[S3_HASH_TEXT], signature[S3_HASH_TEXT];
-    struct byte_buf text = {0}, names = {0};
+    SCOPED_BUF text = {0}, names = {0};
     const char *family = r->for_google ? "GOOG4" : "AWS4", *service = r->for_google ? "storage" : "s3",
                *kind = r->for_google ? "goog4_request" : "aws4_request";
     struct tm tm;
@@ -122,14 +123,12 @@ void s3_sign(const struct s3_signed *r, const struct s3_credentials *c, struct b
               service, kind, hash);
     const slice steps[] = {slice_make(stamp, 8), r->region, slice_str(service), slice_str(kind),
                            buf_view(&text)};
-    out->failed |= !hmac_chain(family, c->secret_key, steps, sizeof steps / sizeof steps[0], signature) ||
-                   text.failed || names.failed;
-    buf_free(&text);
+    out->failed |=
+        !hmac_chain(family, c->secret_key, steps, countof(steps), signature) || text.failed || names.failed;
 
     s3_printf(out,
               "Authorization: %s-HMAC-SHA256 Credential=%s/%.8s/%.*s/%s/%s, SignedHeaders=%.*s, "
               "Signature=%s\r\n",
               family, c->access_key, stamp, S3_TEXT(r->region), service, kind, S3_TEXT(buf_view(&names)),
               signature);
-    buf_free(&names);
 }

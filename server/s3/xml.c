@@ -1,4 +1,5 @@
 /* Picks elements out of the replies of S3 and STS. It allocates nothing, and knows no DTD. */
+#include "base/array.h"
 #include "server/s3/s3_private.h"
 
 #include <strings.h>
@@ -38,7 +39,7 @@ static char take_character(slice *text)
     *text = slice_from(*text, len + 1);
     if (end == NULL)
         return first;
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         if (strcmp(name, names[i]) == 0)
             return "&<>\"'"[i];
     }

@@ -1,4 +1,5 @@
 /* Runs the tools that are linked into a static build. cmake/static.cmake renames the main of each. */
+#include "base/array.h"
 #include "server/config/tools.h"
 
 #include <errno.h>
@@ -39,7 +40,7 @@ void tools_run(int argc, char **argv)
     if (strcmp(argv[1], "nats-server") == 0)
         drop_program_name(argv);
     tools_put_command_first(argc, argv);
-    for (size_t i = 0; i < sizeof tools / sizeof tools[0]; i++) {
+    for (size_t i = 0; i < countof(tools); i++) {
         if (selected != NULL && strcmp(selected, tools[i].name) == 0)
             exit(tools[i].run(argc - 1, argv + 1));
     }

@@ -57,22 +57,19 @@ static void publish_client_event(struct server_info *s, struct delivery *d, stru
                                  const char *before, slice name, const char *after,
                                  const struct client_report *r)
 {
-    struct codec_out subject = system_account_subject(before, name, after),
-                     json = {.grow = delivery_text_grow};
+    SCOPED_OUT subject = system_account_subject(before, name, after), json = {.grow = delivery_text_grow};
     if (codec_out_ok(&subject) && event_is_wanted(d, to, codec_out_slice(&subject))) {
         put_event(s, d, r, &json);
         event_send(d, to, codec_out_slice(&subject), &json);
     }
-    free(subject.ptr);
-    free(json.ptr);
 }
 
 /* Publishes LEAFNODE.CONNECT if gateways are configured. It makes the servers of other clusters switch the
  * account to interest-only mode. */
 static void publish_leaf_connect(struct server_info *s, struct delivery *d, struct account *to, slice account)
 {
-    struct codec_out subject = system_account_subject("$SYS.ACCOUNT.", account, ".LEAFNODE.CONNECT");
-    struct codec_out json = {.grow = delivery_text_grow};
+    SCOPED_OUT subject = system_account_subject("$SYS.ACCOUNT.", account, ".LEAFNODE.CONNECT");
+    SCOPED_OUT json = {.grow = delivery_text_grow};
     struct codec_json_writer w = codec_json_writer_on(&json);
     const struct options *o = settings_options(client_settings(s->host));
     if (o->gateway.name.len > 0 && codec_out_ok(&subject) &&
@@ -83,8 +80,6 @@ static void publish_leaf_connect(struct server_info *s, struct delivery *d, stru
         codec_json_object_end(&w);
         event_send(d, to, codec_out_slice(&subject), &json);
     }
-    free(subject.ptr);
-    free(json.ptr);
 }
 
 static void report(void *ctx, struct delivery *d, const struct client_report *r)

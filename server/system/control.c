@@ -54,11 +54,10 @@ static void search_loop(struct net_loop *l, void *ctx)
     client_each(l, try_client, ctx);
 }
 
-static void end_search(struct net_task *task, struct net_loop *l)
+static void end_search(struct net_task *task, struct net_loop *)
 {
     struct search *s = CONTAINER_OF(task, struct search, back);
     int found = atomic_load(&s->found);
-    (void)l;
     if (found == 1)
         system_respond_plain(s->answer);
     else if (found == 2)
@@ -114,10 +113,9 @@ struct reloading {
     char *error; /* The text of the failure, or NULL if there was no memory for it. */
 };
 
-static void end_reload(struct net_task *task, struct net_loop *l)
+static void end_reload(struct net_task *task, struct net_loop *)
 {
     struct reloading *r = CONTAINER_OF(task, struct reloading, back);
-    (void)l;
     if (!r->has_failed)
         system_respond_plain(r->answer);
     else

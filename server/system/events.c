@@ -51,8 +51,8 @@ static void request_remote_counts(struct server_info *info, struct delivery *d, 
                                   const struct account *about)
 {
     char inbox[SYSTEM_SUBJECT_MAX];
-    struct codec_out subject = system_account_subject("$SYS.REQ.ACCOUNT.", about->name, ".CONNS");
-    struct codec_out out = {.grow = delivery_text_grow};
+    SCOPED_OUT subject = system_account_subject("$SYS.REQ.ACCOUNT.", about->name, ".CONNS");
+    SCOPED_OUT out = {.grow = delivery_text_grow};
     struct codec_json_writer w = codec_json_writer_on(&out);
     struct origin from = {.from = FROM_INTERNAL, .no_echo = true};
     snprintf(inbox, sizeof inbox, "$SYS._INBOX_.%s", info->identity->id);
@@ -69,8 +69,6 @@ static void request_remote_counts(struct server_info *info, struct delivery *d, 
         message_sizes(&m, &sizes);
         delivery_publish(d, &from, system, &m);
     }
-    free(subject.ptr);
-    free(out.ptr);
 }
 
 void system_publish_connections(struct server_info *info, struct delivery *d, struct account *about)
@@ -87,10 +85,9 @@ void system_publish_connections(struct server_info *info, struct delivery *d, st
         request_remote_counts(info, d, system, about);
     event_head_make(d, &head);
     for (int i = 0; i < 2; i++) {
-        struct codec_out subject = system_account_subject(forms[i][0], about->name, forms[i][1]);
+        SCOPED_OUT subject = system_account_subject(forms[i][0], about->name, forms[i][1]);
         if (codec_out_ok(&subject))
             send_connections(info, d, &head, system, codec_out_slice(&subject), about);
-        free(subject.ptr);
     }
 }
 

@@ -104,7 +104,7 @@ static void run_view(struct system *s, const struct internal_msg *l, const struc
 /* Serves IDZ: replies with the server's name, host and ID, without the usual envelope. */
 static void answer_id(struct system *s, const struct internal_msg *l)
 {
-    struct codec_out out = {.grow = delivery_text_grow};
+    SCOPED_OUT out = {.grow = delivery_text_grow};
     struct codec_json_writer w = codec_json_writer_on(&out);
     const struct client_settings *settings = client_settings(s->config.host);
     codec_json_object(&w);
@@ -126,12 +126,11 @@ static void answer_id(struct system *s, const struct internal_msg *l)
     codec_json_object_end(&w);
     if (codec_out_ok(&out) && l->reply.len > 0)
         system_send(s, s->delivery, s->account, l->reply, SLICE_EMPTY, codec_out_slice(&out));
-    free(out.ptr);
 }
 
 static const struct question *find_request_kind(slice name, bool about_account)
 {
-    for (size_t i = 0; i < sizeof questions / sizeof questions[0]; i++) {
+    for (size_t i = 0; i < countof(questions); i++) {
         const struct question *q = &questions[i];
         if (slice_eq_str(name, q->name) && (about_account ? q->of_account : q->of_server))
             return q;

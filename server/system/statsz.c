@@ -230,7 +230,7 @@ static void put_statsz(struct system *s, const struct shared *shared, struct cod
 
 static void publish(struct system *s, const struct shared *shared, slice to)
 {
-    struct codec_out out = {.grow = delivery_text_grow};
+    SCOPED_OUT out = {.grow = delivery_text_grow};
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_object(&w);
     server_info_put(s->config.info, &w);
@@ -238,7 +238,6 @@ static void publish(struct system *s, const struct shared *shared, slice to)
     codec_json_object_end(&w);
     if (codec_out_ok(&out))
         system_send(s, s->delivery, s->account, to, SLICE_EMPTY, codec_out_slice(&out));
-    free(out.ptr);
 }
 
 /* ---- publishing ---- */

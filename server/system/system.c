@@ -74,7 +74,7 @@ static slice last_token(slice subject)
 /* $SYS.REQ.ACCOUNT.<account or PING>.<what> */
 static void on_account_request(struct system *s, const struct internal_msg *l)
 {
-    struct codec_out room = {.grow = delivery_text_grow};
+    SCOPED_OUT room = {.grow = delivery_text_grow};
     slice name = last_token(l->subject), text = slice_from(l->subject, strlen(ACCOUNT_REQUESTS));
     text.len -= name.len + 1;
     slice account = accounts_name_in_subject(accounts_now(&s->config.host->accounts), text, &room);
@@ -84,7 +84,6 @@ static void on_account_request(struct system *s, const struct internal_msg *l)
         system_monitor_request(s, l, name, SLICE_EMPTY);
     else
         system_monitor_request(s, l, name, account);
-    free(room.ptr);
 }
 
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
@@ -156,9 +155,8 @@ void system_send(struct system *s, struct delivery *d, struct account *a, slice 
     delivery_publish(d, &from, a, &m);
 }
 
-bool system_interest(const struct system *s, struct delivery *d, const struct account *a, slice subject)
+bool system_interest(const struct system *, struct delivery *d, const struct account *a, slice subject)
 {
-    (void)s;
     return sublist_has_interest(a->sublist, subject, d->scratch);
 }
 
@@ -237,10 +235,8 @@ static void write_error(struct codec_json_writer *w, const void *what)
     codec_json_object_end(w);
 }
 
-static void write_nothing(struct codec_json_writer *w, const void *what)
+static void write_nothing(struct codec_json_writer *, const void *)
 {
-    (void)w;
-    (void)what;
 }
 
 void system_respond(struct pending_response *p, slice data)
@@ -299,12 +295,11 @@ static bool serve_monitor(struct system *s)
     return s->replies != NULL;
 }
 
-static void serve_other_id(struct net_task *task, struct net_loop *l)
+static void serve_other_id(struct net_task *task, struct net_loop *)
 {
     struct other_id *id = CONTAINER_OF(task, struct other_id, task);
     struct system *s = id->system;
     char subject[SYSTEM_SUBJECT_MAX + NKEY_ID_MAX];
-    (void)l;
     if (s->account == NULL)
         return;
     const struct server_key *key = server_key(s->config.host, (enum nkey_alg)(id - s->other_ids));

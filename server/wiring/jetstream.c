@@ -39,10 +39,8 @@ static int64_t memory_for_streams(struct log *log)
 /* The bytes that add_size has counted. It is thread-local because nftw passes no context to its callback. */
 static _Thread_local int64_t store_bytes;
 
-static int add_size(const char *path, const struct stat *st, int type, struct FTW *at)
+static int add_size(const char *, const struct stat *st, int type, struct FTW *)
 {
-    (void)path;
-    (void)at;
     store_bytes += type == FTW_F ? (int64_t)st->st_blocks * 512 : 0;
     return 0;
 }

@@ -32,7 +32,7 @@ static bool add_domain(struct mappings *m, slice domain, bool other, struct aren
                                            {"ACCOUNT.>", "$JS.API.ACCOUNT.>"},
                                            {"$KV.>", "$KV.>"},
                                            {"$OBJ.>", "$OBJ.>"}};
-    enum { VIEWS = sizeof views / sizeof views[0] };
+    enum { VIEWS = countof(views) };
     struct mapping_config *all = arena_array(arena, m->count + VIEWS, sizeof *all);
     struct mapping_destination *to = arena_array(arena, VIEWS, sizeof *to);
     size_t count = m->count;

@@ -1,3 +1,4 @@
+#include "base/array.h"
 #include "server/wiring/signal_cmd.h"
 #include "server/config/tools.h"
 #include "base/arena.h"
@@ -71,11 +72,10 @@ static bool runs_a_tool(const char *pid)
     return tools_select(argc, argv) != NULL;
 }
 
-static int system_next(void *ctx, int after)
+static int system_next(void *, int after)
 {
     char own[NAME_MAX_LEN], name[NAME_MAX_LEN];
     int least = 0;
-    (void)ctx;
     DIR *proc = opendir("/proc");
     if (proc == NULL || !process_name("self", own)) {
         if (proc != NULL)
@@ -95,9 +95,8 @@ static int system_next(void *ctx, int after)
 }
 
 /* 0 and negative numbers would mean groups of processes. */
-static int system_kill(void *ctx, int pid, int signal)
+static int system_kill(void *, int pid, int signal)
 {
-    (void)ctx;
     if (pid <= 0)
         return -ESRCH;
     return kill(pid, signal) == 0 ? 0 : -errno;
@@ -115,7 +114,7 @@ static int signal_of(slice name)
         int signal;
     } commands[] = {{"stop", SIGKILL},   {"quit", SIGINT},   {"term", SIGTERM},
                     {"reopen", SIGUSR1}, {"reload", SIGHUP}, {"ldm", SIGUSR2}};
-    for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++)
+    for (size_t i = 0; i < countof(commands); i++)
         if (slice_eq_str(name, commands[i].name))
             return commands[i].signal;
     return 0;

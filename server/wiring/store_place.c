@@ -73,7 +73,7 @@ static bool has_own_tmpdir(void)
     snprintf(dir, sizeof dir, "%s", tmp);
     for (size_t n = strlen(dir); n > 1 && dir[n - 1] == '/'; n--)
         dir[n - 1] = '\0';
-    for (size_t i = 0; i < sizeof shared / sizeof shared[0]; i++) {
+    for (size_t i = 0; i < countof(shared); i++) {
         if (strcmp(dir, shared[i]) == 0)
             return false;
     }

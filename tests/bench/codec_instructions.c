@@ -10,10 +10,7 @@
 #define BODY_128 BODY_16 BODY_16 BODY_16 BODY_16 BODY_16 BODY_16 BODY_16 BODY_16
 #define HEADERS  "NATS/1.0\r\nNats-Msg-Id: 0123456789abcdefghijkl\r\n\r\n"
 #define ACK      "$JS.ACK.ORDERS.worker.1.1234567.1234567.1700000000123456789.42"
-#define BYTES(s)                            \
-    {                                       \
-        (const uint8_t *)(s), sizeof(s) - 1 \
-    }
+#define BYTES(s) {(const uint8_t *)(s), sizeof(s) - 1}
 
 enum { READ_SIZE = 32 << 10 };
 

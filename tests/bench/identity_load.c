@@ -254,10 +254,10 @@ static void prove_by_token(const struct trial *run, unsigned i, const char *info
 /* Signed accounts, in the configuration or in the folder of a resolver. */
 static void play_signed(struct trial *run, bool folder)
 {
-    const struct key operator= key_of(CODEC_NKEY_OPERATOR, 0), system = key_of(CODEC_NKEY_ACCOUNT, ACCOUNTS);
+    const struct key operator = key_of(CODEC_NKEY_OPERATOR, 0), system = key_of(CODEC_NKEY_ACCOUNT, ACCOUNTS);
     struct bytes config = {0};
     char jwt[TOKEN], line[TOKEN + 200];
-    slice t = token(jwt, CODEC_NKEY_OPERATOR, &operator, & operator, "{\"type\":\"operator\",\"version\":2}");
+    slice t = token(jwt, CODEC_NKEY_OPERATOR, &operator, &operator, "{\"type\":\"operator\",\"version\":2}");
     int n = snprintf(line, sizeof line, "operator: %.*s\nsystem_account: %s\n", (int)t.len,
                      (const char *)t.ptr, system.text);
     bytes_add(&config, line, (size_t)n);
@@ -270,7 +270,7 @@ static void play_signed(struct trial *run, bool folder)
         fail("mkdir %s: %s", line, strerror(errno));
     for (unsigned i = 0; i <= ACCOUNTS; i++) {
         const struct key account = key_of(CODEC_NKEY_ACCOUNT, i);
-        t = token(jwt, CODEC_NKEY_OPERATOR, &operator, & account,
+        t = token(jwt, CODEC_NKEY_OPERATOR, &operator, &account,
                   "{" LIMITS ",\"type\":\"account\",\"version\":2}");
         if (folder && i < ACCOUNTS) {
             snprintf(line, sizeof line, "%s/jwt/%s.jwt", run->folder, account.text);

@@ -87,10 +87,7 @@ static size_t count_events(void)
 
 /* ---- every protocol, from every byte of a message on ---- */
 
-#define BYTES(s)                            \
-    {                                       \
-        (const uint8_t *)(s), sizeof(s) - 1 \
-    }
+#define BYTES(s) {(const uint8_t *)(s), sizeof(s) - 1}
 /* The parsers would take each of these lines for a message. */
 #define TEXT "info: 1\nping me\r\nPING\r\nsub a b\n-" /* 32 bytes */
 #define JSON "\"payload\":\"info: 1\\nping me\\r\\nPING\\r\\nsub a b\\n-\""

@@ -25,15 +25,9 @@ struct unit_test {
     bool is_long;
 };
 
-#define UNIT_TEST(fn)  \
-    {                  \
-#fn, fn, false \
-    }
+#define UNIT_TEST(fn) {#fn, fn, false}
 /* For a search for a planted bug, or a test that takes seconds to repeat paths that others take. */
-#define UNIT_LONG_TEST(fn) \
-    {                      \
-#fn, fn, true      \
-    }
+#define UNIT_LONG_TEST(fn) {#fn, fn, true}
 
 static inline bool unit_plays_sample(void)
 {

@@ -1,6 +1,7 @@
 #include "account/oidc/keys.h"
 
 #include "account/oidc/document.h"
+#include "base/array.h"
 #include "base/hash.h"
 
 #include <assert.h>
@@ -54,7 +55,7 @@ static const struct algorithm {
     {"ES512", "SHA512", 66, OIDC_ES512, "P-521"}, {"EdDSA", NULL, 0, OIDC_EDDSA, ""},
     {"Ed25519", NULL, 0, OIDC_EDDSA, ""},
 };
-enum { ALGORITHMS = sizeof algorithms / sizeof algorithms[0] };
+enum { ALGORITHMS = countof(algorithms) };
 
 unsigned oidc_algorithm_of(slice name)
 {

@@ -180,12 +180,10 @@ void gateway_account_free(struct gateway_account *a)
 
 /* ---- replaying the existing interest ---- */
 
-static void advertise_replayed_subject(void *ctx, struct epoch_reader *caller, slice subject, slice queue,
-                                       uint64_t before, uint64_t after)
+static void advertise_replayed_subject(void *ctx, struct epoch_reader *, slice subject, slice queue, uint64_t,
+                                       uint64_t after)
 {
     struct gateway *g = ctx;
-    (void)caller;
-    (void)before;
     if (g->replay_plain || queue.len > 0)
         tell(g, &g->link.conn.loop->touched, g->replay_at, subject, queue,
              after + count_remote_interest(g->replay_at, subject, queue) > 0);

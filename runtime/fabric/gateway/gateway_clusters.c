@@ -290,11 +290,10 @@ bool clusters_know(struct gateways *gs, slice name)
 
 /* ---- clusters discovered by gossip ---- */
 
-static void add_discovered_cluster(struct net_task *task, struct net_loop *l)
+static void add_discovered_cluster(struct net_task *task, struct net_loop *)
 {
     struct gateway_cluster *c = cluster_of(CONTAINER_OF(task, struct dial, task));
     struct gateways *gs = c->dial.owner;
-    (void)l;
     pthread_mutex_lock(&gs->lock);
     prune(gs);
     struct gateway_cluster *known = find(gs, slice_str(c->name));

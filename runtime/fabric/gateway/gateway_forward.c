@@ -68,7 +68,7 @@ static bool write_frame(struct gateway *g, struct delivery *d, struct account *a
         return false;
     message_share(whole); /* The body is created on the original message, so that all peers share it. */
     struct message copy = *whole, *m = &copy;
-    struct codec_out reply = {.grow = delivery_text_grow};
+    SCOPED_OUT reply = {.grow = delivery_text_grow};
     if (!g->headers)
         m->hdr = SLICE_EMPTY;
     if (m->reply.len > 0 && m->mapped_reply.len == 0 && has_recent_reply_interest(d, a, m->reply))
@@ -79,7 +79,6 @@ static bool write_frame(struct gateway *g, struct delivery *d, struct account *a
     frame_fill(&e, &texts, to, marks, m);
     bool sent = link_send(&g->link, d, &e, m);
     frame_texts_free(&texts);
-    free(reply.ptr);
     if (sent)
         frame_count_out(d, a, ACCOUNT_GATEWAYS, m);
     return sent;
@@ -127,12 +126,11 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
 }
 
 /* A request is left to send_to, because its reply may need a prefix. */
-static size_t send_run(struct delivery *d, struct origin *from, struct account *a, struct delivery_peer *to,
+static size_t send_run(struct delivery *d, struct origin *, struct account *a, struct delivery_peer *to,
                        struct message_run run)
 {
     struct gateway *g = gateway_of(link_of_peer(to));
     size_t count = 0, pending;
-    (void)from;
     if (!g->headers || has_other_jetstream(g) ||
         frame_stamp_limit(&g->link, g->peer_is_midge) < RUN_BYTES_MAX)
         return 0;
@@ -191,13 +189,12 @@ bool gateways_route_mapped_reply(struct gateways *gs, struct delivery *d, struct
 
 /* ---- surveys (delivery/receivers.h) ---- */
 
-static void survey(struct delivery *d, const struct origin *from, struct account *a, const struct sub *sub,
+static void survey(struct delivery *d, const struct origin *, struct account *a, const struct sub *sub,
                    slice subject, struct survey *s)
 {
     struct delivery_peer *to = (struct delivery_peer *)sub->target;
     struct gateway *g =
         to->answers ? gateway_of_reply(d->host->gateways_ctx, subject) : gateway_of(link_of_peer(to));
-    (void)from;
     if (g != NULL)
         receivers_survey_peer(d, a, &g->link.peer, subject, s);
 }

@@ -199,7 +199,7 @@ static void announce_discovered(struct gateway *g, const struct codec_info *info
                                       .gateway = info->gateway,
                                       .gateway_urls = info->gateway_urls,
                                       .gateway_cmd = GATEWAY_GOSSIP};
-    struct codec_out out = {.grow = delivery_text_grow};
+    SCOPED_OUT out = {.grow = delivery_text_grow};
     codec_info_write(&out, &gossip, CODEC_INFO_NO_SPACE);
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         struct gateway *peer = set->gateways[i];
@@ -210,7 +210,6 @@ static void announce_discovered(struct gateway *g, const struct codec_info *info
         else /* Its next connection will get the gossip about all known clusters. */
             link_no_memory(&peer->link, &g->link.conn.loop->touched);
     }
-    free(out.ptr);
 }
 
 /* Handles an INFO on an outbound connection. */

@@ -119,7 +119,7 @@ static bool is_jetstream_subject(slice subject, bool only_clients)
     static const char *const tokens[] = {"$JSC.", "$NRG.", "$SYS.", "$JS.", "$KV.", "$O.", "$MQTT."};
     enum { OF_SERVERS = 3 };
     slice rest = is_mapped_reply(subject) ? slice_from(subject, MAPPED_REPLY_LEN) : subject;
-    for (size_t i = only_clients ? OF_SERVERS : 0; i < sizeof tokens / sizeof tokens[0]; i++) {
+    for (size_t i = only_clients ? OF_SERVERS : 0; i < countof(tokens); i++) {
         if (slice_starts(rest, slice_str(tokens[i])))
             return true;
     }

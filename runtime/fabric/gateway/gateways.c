@@ -179,10 +179,9 @@ void gateways_send_urls(struct gateways *gs, struct touched *t)
 
 /* ---- lifecycle ---- */
 
-static void on_accept_error(int err, int sleep_ms, void *ctx)
+static void on_accept_error(int err, int, void *ctx)
 {
     struct gateways *gs = ctx;
-    (void)sleep_ms;
     log_limited_key(gs->options.params.log, LOG_ERR, SLICE_LIT("gateway accept"),
                     "Temporary Gateway Accept Error: %s", strerror(-err));
 }

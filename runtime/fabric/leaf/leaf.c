@@ -153,7 +153,7 @@ void leaf_delay_redial(struct link *l, int64_t ns)
 
 void leaf_permission_violation(struct leaf *f, bool publishes, slice subject)
 {
-    struct codec_out line = {.grow = delivery_text_grow};
+    SCOPED_OUT line = {.grow = delivery_text_grow};
     char rule[PERMISSIONS_RULE_TEXT];
     leaf_delay_redial(&f->link, LEAF_HOLD);
     link_log(&f->link, LOG_ERR, "%s Violation on \"%.*s\" - Check other side configuration",
@@ -166,7 +166,6 @@ void leaf_permission_violation(struct leaf *f, bool publishes, slice subject)
     codec_out_put(&line, SLICE_LIT("\"'\r\n"));
     if (codec_out_ok(&line))
         net_conn_send(&f->link.conn, codec_out_slice(&line));
-    free(line.ptr);
     link_close(&f->link, "Protocol Violation");
 }
 

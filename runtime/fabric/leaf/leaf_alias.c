@@ -67,7 +67,7 @@ void leaf_aliases_free(struct leaf_nodes *n)
 /* Makes `info` the message's only Nats-Request-Info. Returns false on allocation failure. */
 static bool replace_info(struct message *m, const struct client_info *info, struct codec_out *hdr)
 {
-    struct codec_out json = {.grow = delivery_text_grow}, rest = {.grow = delivery_text_grow};
+    SCOPED_OUT json = {.grow = delivery_text_grow}, rest = {.grow = delivery_text_grow};
     struct codec_json_writer w = codec_json_writer_on(&json);
     codec_json_write(&w, &client_info_table, info);
     codec_headers_strip(&rest, m->hdr, SLICE_LIT(CLIENT_INFO_HEADER));
@@ -80,8 +80,6 @@ static bool replace_info(struct message *m, const struct client_info *info, stru
         m->hdr = codec_out_slice(hdr);
         m->body = NULL; /* The shared body still has the old headers. */
     }
-    free(rest.ptr);
-    free(json.ptr);
     return ok;
 }
 

@@ -345,9 +345,8 @@ static void run_check(struct leaf_check *c, bool parked);
 
 static void on_auth_job_done(void *ctx);
 
-static void on_account_fetched(struct net_task *task, struct net_loop *l)
+static void on_account_fetched(struct net_task *task, struct net_loop *)
 {
-    (void)l;
     on_auth_job_done(CONTAINER_OF(task, struct leaf_check, wish));
 }
 

@@ -38,7 +38,7 @@ bool leaf_bridge_advertises(const struct leaf *f, slice subject)
     const enum leaf_bridge_state state = f->bridge.state;
     if (state == LEAF_BRIDGE_NONE || !slice_starts(subject, SLICE_LIT("$MQTT.")))
         return false;
-    for (size_t i = 0; state == LEAF_BRIDGE_USED && i < sizeof verbs / sizeof verbs[0]; i++) {
+    for (size_t i = 0; state == LEAF_BRIDGE_USED && i < countof(verbs); i++) {
         if (slice_eq(subject, request_subject(f, verbs[i], room)))
             return true;
     }
@@ -79,7 +79,7 @@ static void advertise_requests(struct leaf *f)
 {
     char room[MQTT_BRIDGE_SUBJECT_MAX];
     f->bridge.state = LEAF_BRIDGE_USED;
-    for (size_t i = 0; i < sizeof verbs / sizeof verbs[0]; i++)
+    for (size_t i = 0; i < countof(verbs); i++)
         leaf_advertise_own(f, request_subject(f, verbs[i], room));
 }
 
@@ -146,7 +146,7 @@ static bool subscribe(struct leaf *f, size_t which, slice subject, slice queue)
 
 void leaf_bridge_withdraw(struct leaf *f)
 {
-    for (size_t i = 0; i < sizeof f->bridge.subs / sizeof f->bridge.subs[0]; i++) {
+    for (size_t i = 0; i < countof(f->bridge.subs); i++) {
         if (f->bridge.subs[i] != NULL)
             sublist_remove(f->principal.account->sublist, &f->link.conn.loop->reader, f->bridge.subs[i]);
         f->bridge.subs[i] = NULL;

@@ -25,7 +25,7 @@ static bool is_reserved(slice subject)
     static const char *const prefixes[] = {"$JS.API.", "$JSC.", "$NRG.", "$SYS.", "$LDS.",
                                            "$MQTT.",   "$GR.",  "_GR_.", "_R_."};
     bool may_be = slice_starts(subject, SLICE_LIT("$")) || slice_starts(subject, SLICE_LIT("_"));
-    for (size_t i = 0; may_be && i < sizeof prefixes / sizeof prefixes[0]; i++) {
+    for (size_t i = 0; may_be && i < countof(prefixes); i++) {
         if (slice_starts(subject, slice_str(prefixes[i])))
             return true;
     }

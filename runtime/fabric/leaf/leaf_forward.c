@@ -97,7 +97,7 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
     struct leaf *f = leaf_of(link_of_peer(to->peer));
     message_share(whole);
     struct message copy = *whole, *m = &copy;
-    struct codec_out hdr = {.grow = delivery_text_grow};
+    SCOPED_OUT hdr = {.grow = delivery_text_grow};
     if (!f->headers)
         m->hdr = SLICE_EMPTY;
     bool known = leaf_rename_requestor(f, m, &hdr);
@@ -118,7 +118,6 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
     free(imports.groups);
     if (sent)
         frame_count_out(d, a, ACCOUNT_LEAFS, m);
-    free(hdr.ptr);
     return sent;
 }
 
@@ -210,13 +209,12 @@ static bool accepts(struct delivery *d, const struct delivery_peer *to, slice su
 }
 
 /* A request is left to send_message, because it may grant the peer a reply. */
-static size_t send_run(struct delivery *d, struct origin *from, struct account *a, struct delivery_peer *to,
+static size_t send_run(struct delivery *d, struct origin *, struct account *a, struct delivery_peer *to,
                        struct message_run run)
 {
     struct leaf *f = leaf_of(link_of_peer(to));
     size_t count = 0, pending,
            most = leaf_peer_max_payload(f) > 0 ? (size_t)leaf_peer_max_payload(f) : SIZE_MAX;
-    (void)from;
     for (; f->headers && count < run.count; count++) {
         const struct run_item *m = &run.items[count];
         bool known = count > 0 && slice_eq(m->subject, run.items[0].subject);
@@ -268,12 +266,10 @@ static bool requester_may_publish(void *ctx, slice subject)
     if (!slice_starts(subject, api) || !slice_starts(r->mapped, api) || r->sent.len < call.len ||
         !slice_eq(slice_from(r->sent, r->sent.len - call.len), call))
         return leaf_peer_may_publish(&r->leaf->link, subject);
-    struct codec_out related = {.grow = delivery_text_grow};
+    SCOPED_OUT related = {.grow = delivery_text_grow};
     codec_out_put(&related, slice_first(r->sent, r->sent.len - call.len));
     codec_out_put(&related, slice_from(subject, api.len));
-    bool allowed = codec_out_ok(&related) && leaf_peer_may_publish(&r->leaf->link, codec_out_slice(&related));
-    free(related.ptr);
-    return allowed;
+    return codec_out_ok(&related) && leaf_peer_may_publish(&r->leaf->link, codec_out_slice(&related));
 }
 
 /* Returns whether the message is a dead letter that can be checked against the user's permissions. A consumer
@@ -446,10 +442,9 @@ static struct origin origin_of(struct link *l)
                            .client = &leaf_of(l)->who};
 }
 
-struct account *leaf_account_of_run(struct link *l, slice account, struct origin *from)
+struct account *leaf_account_of_run(struct link *l, slice, struct origin *from)
 {
     struct leaf *f = leaf_of(l);
-    (void)account;
     *from = origin_of(l);
     return f->at != NULL ? f->principal.account : NULL;
 }

@@ -78,7 +78,7 @@ struct marking {
 /* Marks a service import, and those that the exporter applies to the request in turn. */
 static void mark_service(struct marking *m, const struct service_import *im, slice subject, unsigned depth)
 {
-    struct codec_out text = {.grow = delivery_text_grow};
+    SCOPED_OUT text = {.grow = delivery_text_grow};
     slice there = import_exporter_subject(im, subject, &text);
     if (m->count < PASSED_IMPORTS_MAX)
         m->count += mark_of(m->leaf, im->exporter->account, there, true, m->room->texts[m->count]).len > 0;
@@ -86,7 +86,6 @@ static void mark_service(struct marking *m, const struct service_import *im, sli
         if (codec_subject_matches(im->exporter->services[i].local, there))
             mark_service(m, &im->exporter->services[i], there, depth + 1);
     }
-    free(text.ptr);
 }
 
 void leaf_mark_imports(struct delivery *d, const struct leaf *f, slice subject, struct delivery_frame *to,
@@ -139,7 +138,7 @@ bool leaf_has_imported(const struct origin *from, const struct account *exporter
 bool leaf_repeats_stream_import(const struct leaf *f, const struct origin *from, slice subject)
 {
     const struct share *share = has_marks(from) ? account_share(f->principal.account) : NULL;
-    struct codec_out text = {.grow = delivery_text_grow};
+    SCOPED_OUT text = {.grow = delivery_text_grow};
     bool repeats = false;
     for (size_t i = 0; share != NULL && !repeats && i < share->stream_count; i++) {
         const struct stream_import *im = share->streams[i].import;
@@ -148,6 +147,5 @@ bool leaf_repeats_stream_import(const struct leaf *f, const struct origin *from,
                   import_stream_exporter_subject(im, subject, &text) > 0 &&
                   leaf_has_imported(from, im->exporter, codec_out_slice(&text));
     }
-    free(text.ptr);
     return repeats;
 }

@@ -517,13 +517,11 @@ void leaf_remote_changed(void *ctx, struct epoch_reader *caller, const struct su
 
 /* ---- a new leaf node ---- */
 
-static void advertise_replayed_subject(void *ctx, struct epoch_reader *caller, slice subject, slice queue,
-                                       uint64_t before, uint64_t after)
+static void advertise_replayed_subject(void *ctx, struct epoch_reader *, slice subject, slice queue, uint64_t,
+                                       uint64_t after)
 {
     struct leaf *f = ctx;
     struct leaf_account *a = f->at->leafs;
-    (void)caller;
-    (void)before;
     pthread_mutex_lock(&a->lock);
     if (f->link.peer.isolated)
         catalog_update(a, subject, queue, after);

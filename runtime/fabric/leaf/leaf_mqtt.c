@@ -111,7 +111,7 @@ static slice mapped_domain_of(const struct account *a, struct codec_out *out)
 static bool get_remote_store(const struct leaf *f, char hash[MQTT_NAME_HASH])
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
-    struct codec_out mapped = {.grow = delivery_text_grow};
+    SCOPED_OUT mapped = {.grow = delivery_text_grow};
     slice domain = o->mqtt_domain;
     bool is_open = false;
     for (size_t i = 0; i < o->redirected_account_count; i++) {
@@ -124,7 +124,6 @@ static bool get_remote_store(const struct leaf *f, char hash[MQTT_NAME_HASH])
         domain = mapped_domain_of(f->principal.account, &mapped);
     const bool is_remote = domain.len > 0 ? !slice_eq(domain, o->info.domain) : is_open;
     hash_name8(domain, hash);
-    free(mapped.ptr);
     return o->serves_mqtt && is_remote;
 }
 
@@ -276,7 +275,7 @@ bool leaf_mqtt_copy_stored(const struct leaf *f, struct delivery *d, slice sent,
     if (f->choice_group[0] != '\0' && !mqtt_store_leads_here(d, f->principal.account))
         return false;
     const bool is_awaited = mqtt_copy_is_confirmed(m->reply);
-    struct byte_buf lines = {0};
+    SCOPED_BUF lines = {0};
     struct message copy = {.subject = mapped, .hdr = m->hdr, .data = m->data};
     *held = (struct mqtt_held_ack){.publisher = m->mapped_reply.len > 0 ? m->mapped_reply : m->reply};
     if (is_awaited)
@@ -287,7 +286,6 @@ bool leaf_mqtt_copy_stored(const struct leaf *f, struct delivery *d, slice sent,
         link_log(&f->link, LOG_WRN, "MQTT sessions may miss a mapped message: out of memory");
     else /* The relay warns if it cannot take the copy. */
         (void)mqtt_relay_stored(d, f->principal.account, &copy, buf_view(&lines), is_awaited ? held : NULL);
-    buf_free(&lines);
     if (held->instead.len > 0) {
         m->reply = held->instead;
         m->mapped_reply = SLICE_EMPTY;
@@ -470,7 +468,7 @@ bool leaf_mqtt_hides(const struct leaf *f, slice subject)
         return !leaf_rules_to_peer(leaf_rules_of(f), subject, SLICE_EMPTY, SLICE_EMPTY);
     if (!leaf_nodes_of(f)->options.mqtt_edge || f->serves_mqtt || shares_domain(f))
         return false;
-    for (size_t i = 0; i < sizeof wide_subjects / sizeof wide_subjects[0]; i++) {
+    for (size_t i = 0; i < countof(wide_subjects); i++) {
         if (slice_eq_str(subject, wide_subjects[i]))
             return !is_imported(f, subject);
     }
@@ -493,7 +491,7 @@ void leaf_mqtt_note(struct leaf *f, const struct message *m)
     } else {
         f->serves_mqtt = slice_eq_str(kind, "sess") && slice_eq(owner, o->info.domain);
     }
-    for (size_t i = 0; f->serves_mqtt && i < sizeof wide_subjects / sizeof wide_subjects[0]; i++)
+    for (size_t i = 0; f->serves_mqtt && i < countof(wide_subjects); i++)
         leaf_advertise(f, slice_str(wide_subjects[i]));
 }
 

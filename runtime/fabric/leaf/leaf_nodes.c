@@ -7,10 +7,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static void on_accept_error(int err, int sleep_ms, void *ctx)
+static void on_accept_error(int err, int, void *ctx)
 {
     struct leaf_nodes *n = ctx;
-    (void)sleep_ms;
     log_limited_key(n->options.params.log, LOG_ERR, SLICE_LIT("leafnode accept"),
                     "Temporary Leafnode Accept Error: %s", strerror(-err));
 }

@@ -13,7 +13,7 @@ static const struct {
     bool system; /* only between system accounts */
 } own[] = {{"$JS.API.>", false}, {"$KV.>", false}, {"$OBJ.>", false}, {"$JSC.>", true}, {"$NRG.>", true}};
 
-enum { OWN = sizeof own / sizeof own[0] };
+enum { OWN = countof(own) };
 
 bool leaf_is_domain_subject(const struct leaf *f, slice subject)
 {

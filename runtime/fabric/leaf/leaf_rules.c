@@ -143,7 +143,7 @@ static bool allows_mqtt_api(const struct codec_permission *p)
                                         "$JS.*.API.STREAM.INFO.$MQTT_sess",
                                         "$JS.*.API.STREAM.CREATE.$MQTT_sess"};
     bool some = false;
-    for (size_t i = 0; !some && i < sizeof calls / sizeof calls[0]; i++)
+    for (size_t i = 0; !some && i < countof(calls); i++)
         some = may_allow_part_of(p, slice_str(calls[i]));
     return some;
 }

@@ -331,10 +331,9 @@ void dial_stop(struct dial *d)
     }
 }
 
-static void run_ended(struct net_task *task, struct net_loop *l)
+static void run_ended(struct net_task *task, struct net_loop *)
 {
     struct dial *d = CONTAINER_OF(task, struct dial, task);
-    (void)l;
     bool skip = d->skip && !d->over;
     d->skip = false;
     if (d->error < 0 || skip) {

@@ -122,7 +122,7 @@ void frame_read(struct frame_message *f, struct origin *from, const struct codec
                 slice payload, struct body *body)
 {
     slice rest = in->queues;
-    size_t room = sizeof f->here / sizeof f->here[0];
+    size_t room = countof(f->here);
     slice *groups = in->queue_count <= room ? f->here : must_malloc(in->queue_count * sizeof *groups);
     from->groups = groups;
     from->group_count = 0;

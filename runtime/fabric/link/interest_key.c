@@ -1,5 +1,6 @@
 #include "fabric/link/interest_key.h"
 
+#include "base/array.h"
 #include "base/must.h"
 #include "codec/bytes.h"
 
@@ -9,7 +10,7 @@ void interest_key_make(struct interest_key *key, enum codec_fabric_dialect diale
                        const struct codec_fabric_interest *in)
 {
     const slice fields[] = {in->origin, in->account, in->subject, in->queue};
-    const size_t count = sizeof fields / sizeof *fields;
+    const size_t count = countof(fields);
     const size_t first = dialect == CODEC_ROUTE ? 0 : dialect == CODEC_GATEWAY ? 1 : 2;
     size_t size = 0;
     for (size_t i = first; i < count; i++)

@@ -167,31 +167,27 @@ void link_refuse_login(struct link *l, slice user)
 
 /* ---- the transport ---- */
 
-static void on_down(struct net_conn *conn, enum net_down why, int err)
+static void on_down(struct net_conn *conn, enum net_down why, int)
 {
     static const char *const reasons[] = {
         [NET_DOWN_EOF] = "Client Closed",     [NET_DOWN_READ] = "Read Error",
         [NET_DOWN_WRITE] = "Write Error",     [NET_DOWN_TOO_MUCH] = "Write Error",
         [NET_DOWN_NO_MEMORY] = "Write Error", [NET_DOWN_SHUTDOWN] = "Server Shutdown"};
-    (void)err;
     link_close(link_of(conn), reasons[why]);
 }
 
 /* Handles a missed write deadline. The link stays open if some bytes were written, unless `late_closes` is
  * set. */
-static void on_write_deadline(struct net_conn *conn, size_t chunks, size_t bytes, bool wrote)
+static void on_write_deadline(struct net_conn *conn, size_t, size_t, bool wrote)
 {
-    (void)chunks;
-    (void)bytes;
     struct link *l = link_of(conn);
     atomic_fetch_add(l->params->slow_count, 1);
     if (!wrote || l->late_closes)
         link_close(l, "Slow Consumer (Write Deadline)");
 }
 
-static void on_caught_up(struct net_conn *conn, int64_t took_ns, size_t chunks, size_t bytes)
+static void on_caught_up(struct net_conn *conn, int64_t, size_t chunks, size_t bytes)
 {
-    (void)took_ns;
     link_log(link_of(conn), LOG_DBG, "caught up with %zu chunks of %zu bytes", chunks, bytes);
 }
 

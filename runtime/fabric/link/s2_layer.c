@@ -181,11 +181,10 @@ static struct chunk *encode_block(struct chunk **list, enum s2_mode mode)
     return c;
 }
 
-static bool layer_wrap(struct net_layer *layer, struct net_conn *conn, struct chunk **list)
+static bool layer_wrap(struct net_layer *layer, struct net_conn *, struct chunk **list)
 {
     enum s2_mode mode = of(layer)->plain ? S2_PLAIN : S2_FAST;
     struct chunk *packed = NULL, **end = &packed;
-    (void)conn;
     while (*list != NULL) {
         if ((*end = encode_block(list, mode)) == NULL) {
             *end = *list; /* Keep the unencoded chunks in the list, so that they are freed too. */

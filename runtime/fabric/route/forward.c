@@ -195,9 +195,8 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     return send_frame(d, from, a, frame_via(from), to, m);
 }
 
-static bool accepts(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue)
+static bool accepts(struct delivery *d, const struct delivery_peer *to, slice subject, slice)
 {
-    (void)queue;
     return is_exported(d, d->account, route_of(link_of_peer(to)), subject);
 }
 

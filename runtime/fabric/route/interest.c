@@ -66,12 +66,11 @@ static void advertise_on_routes(const struct account_link *at, const struct epoc
     notifier_end(&t);
 }
 
-void route_interest_changed(void *ctx, struct epoch_reader *caller, slice subject, slice queue,
-                            uint64_t before, uint64_t after)
+void route_interest_changed(void *ctx, struct epoch_reader *caller, slice subject, slice queue, uint64_t,
+                            uint64_t after)
 {
     const struct account_link *link = ctx;
     const struct adverts_key key = {link->account->id, subject, queue, SLICE_EMPTY};
-    (void)before;
     advertise_on_routes(link, caller, &key, after);
 }
 
@@ -123,12 +122,10 @@ static void replay_origin_interest(void *ctx, slice origin, slice subject, slice
                        p->route->readvertises);
 }
 
-static void replay_interest(void *ctx, struct epoch_reader *caller, slice subject, slice queue,
-                            uint64_t before, uint64_t after)
+static void replay_interest(void *ctx, struct epoch_reader *, slice subject, slice queue, uint64_t,
+                            uint64_t after)
 {
     const struct present *p = ctx;
-    (void)caller;
-    (void)before;
     replay_origin_interest(ctx, SLICE_EMPTY, subject, queue, after);
     if (p->at->leafs != NULL)
         p->at->fabric->events->each_leaf_origin(p->at->leafs, subject, queue, replay_origin_interest, ctx);

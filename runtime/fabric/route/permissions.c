@@ -134,7 +134,7 @@ static void write_permission_json(struct codec_out *to, bool has, const struct c
 
 static struct peer_permissions *new_peer_permissions(const struct codec_info *info)
 {
-    struct codec_out import = {0}, export = {0};
+    SCOPED_OUT import = {0}, export = {0};
     write_permission_json(&import, info->has_import, &info->may_import);
     write_permission_json(&export, info->has_export, &info->may_export);
     const struct codec_permission *in = &info->may_import;
@@ -150,8 +150,6 @@ static struct peer_permissions *new_peer_permissions(const struct codec_info *in
         s->import = bytes_keep(&json, codec_out_slice(&import));
         s->export = bytes_keep(&json, codec_out_slice(&export));
     }
-    free(import.ptr);
-    free(export.ptr);
     return s;
 }
 

@@ -230,11 +230,10 @@ static bool refresh_existing_dial(const struct fabric *f, const struct known_ser
     return s != NULL;
 }
 
-static void add_server_task(struct net_task *task, struct net_loop *l)
+static void add_server_task(struct net_task *task, struct net_loop *)
 {
     struct known_server *s = server_of(CONTAINER_OF(task, struct dial, task));
     struct fabric *f = s->dial.owner;
-    (void)l;
     if (f->stopped || (!s->extra && refresh_existing_dial(f, s)))
         free(s);
     else

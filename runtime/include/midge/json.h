@@ -197,11 +197,20 @@ struct codec_json_table {
 #define CODEC_JSON_TABLES 8
 
 /* Rows of a table. They name no members, because C++17 has no designated initializers. */
-#define CODEC_JSON_ROW(T, member, key, kind, flag, has, tab)                                                 \
-    {                                                                                                        \
-        (key), sizeof(key) - 1, (kind), (flag), offsetof(T, member), sizeof(((T *)0)->member), (has), (tab), \
-            NULL, NULL, NULL, NULL, NULL                                                                     \
-    }
+#define CODEC_JSON_ROW(T, member, key, kind, flag, has, tab) \
+    {(key),                                                  \
+     sizeof(key) - 1,                                        \
+     (kind),                                                 \
+     (flag),                                                 \
+     offsetof(T, member),                                    \
+     sizeof(((T *)0)->member),                               \
+     (has),                                                  \
+     (tab),                                                  \
+     NULL,                                                   \
+     NULL,                                                   \
+     NULL,                                                   \
+     NULL,                                                   \
+     NULL}
 #define CODEC_JSON_FIELD(T, member, key, kind, flag) CODEC_JSON_ROW(T, member, key, kind, flag, 0, NULL)
 /* With a bool `has_member` that tells whether it was given. */
 #define CODEC_JSON_FIELD_HAS(T, member, has_member, key, kind, flag) \
@@ -211,10 +220,7 @@ struct codec_json_table {
     CODEC_JSON_ROW(T, member, key, CODEC_JSON_T_OBJECT, flag, 1 + offsetof(T, has_member), tab)
 #define CODEC_JSON_FIELD_OBJECTS(T, member, key, flag, tab) \
     CODEC_JSON_ROW(T, member, key, CODEC_JSON_T_OBJECTS, flag, 0, tab)
-#define CODEC_JSON_TABLE(go_name, T, rows)                             \
-    {                                                                  \
-        (go_name), (rows), sizeof(rows) / sizeof((rows)[0]), sizeof(T) \
-    }
+#define CODEC_JSON_TABLE(go_name, T, rows) {(go_name), (rows), sizeof(rows) / sizeof((rows)[0]), sizeof(T)}
 
 struct codec_json_error {
     enum codec_json_error_kind kind;

@@ -11,6 +11,7 @@
 #include <assert.h>
 #include <midge/headers.h>
 #include <midge/subject.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -288,8 +289,8 @@ bool js_api_level_too_high(slice hdr)
     if (value.len == sign)
         return true;
     for (size_t i = sign; i < value.len; i++) {
-        if (value.ptr[i] < '0' || value.ptr[i] > '9' || __builtin_mul_overflow(level, (int64_t)10, &level) ||
-            __builtin_add_overflow(level, (int64_t)(value.ptr[i] - '0'), &level))
+        if (value.ptr[i] < '0' || value.ptr[i] > '9' || ckd_mul(&level, level, (int64_t)10) ||
+            ckd_add(&level, level, (int64_t)(value.ptr[i] - '0')))
             return true;
     }
     return !minus && level > JS_API_LEVEL;

@@ -17,7 +17,7 @@ bool js_body_is_empty(slice data)
     struct codec_json p;
     struct codec_json_token token;
     codec_json_init(&p, data);
-    for (size_t i = 0; data.len > 0 && i < sizeof(empty) / sizeof(empty[0]); i++) {
+    for (size_t i = 0; data.len > 0 && i < countof(empty); i++) {
         if (codec_json_next(&p, &token) != empty[i])
             return false;
     }

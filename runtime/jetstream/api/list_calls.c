@@ -369,9 +369,8 @@ void gather_stream(struct js_call *call, size_t task, const struct js_task_resul
     codec_json_object_end(&w);
 }
 
-void finish_stream_list(struct js_call *call, const struct js_task_result *answer)
+void finish_stream_list(struct js_call *call, const struct js_task_result *)
 {
-    (void)answer;
     answer_list(call, "streams");
 }
 
@@ -405,8 +404,7 @@ void gather_consumer(struct js_call *call, size_t task, const struct js_task_res
     codec_out_put(&call->texts[task], answer->object);
 }
 
-void finish_consumer_list(struct js_call *call, const struct js_task_result *answer)
+void finish_consumer_list(struct js_call *call, const struct js_task_result *)
 {
-    (void)answer;
     answer_list(call, "consumers");
 }

@@ -69,12 +69,9 @@ static bool may_call(const struct judge *j, const struct stream_source *o, const
                      slice filter)
 {
     const struct targets_call external = {.prefixes = {api_of(j, o)}};
-    struct codec_out text = js_format("%s%.*s%s%.*s", call, LOG_SLICE(o->name), rest, LOG_SLICE(filter));
-    const bool allowed =
-        codec_out_ok(&text) &&
-        targets_may_call(j->check, o->external.api.len > 0 ? &external : j->call, codec_out_slice(&text));
-    free(text.ptr);
-    return allowed;
+    SCOPED_OUT text = js_format("%s%.*s%s%.*s", call, LOG_SLICE(o->name), rest, LOG_SLICE(filter));
+    return codec_out_ok(&text) &&
+           targets_may_call(j->check, o->external.api.len > 0 ? &external : j->call, codec_out_slice(&text));
 }
 
 /* Returns whether `holds` is true of one of the calls for that stream, with or without further tokens. */
@@ -83,10 +80,9 @@ static bool holds_for_a_call(const struct judge *j, slice api, const char *const
 {
     bool found = false;
     for (size_t i = 0; !found && calls[i / 2] != NULL; i++) {
-        struct codec_out call = js_format("%.*s.%s.%.*s%s", LOG_SLICE(api), calls[i / 2], LOG_SLICE(stream),
-                                          i % 2 == 0 ? "" : ".>");
+        SCOPED_OUT call = js_format("%.*s.%s.%.*s%s", LOG_SLICE(api), calls[i / 2], LOG_SLICE(stream),
+                                    i % 2 == 0 ? "" : ".>");
         found = !codec_out_ok(&call) || holds(j->check->permissions, codec_out_slice(&call));
-        free(call.ptr);
     }
     return found;
 }
@@ -96,7 +92,7 @@ static bool may_send_any(const struct judge *j, const char *const *calls, slice 
 {
     const slice prefixes[] = {SLICE_LIT("$JS.API"), j->call->prefixes[0], j->call->prefixes[1]};
     bool may = holds_for_a_call(j, SLICE_LIT("$JS.*.API"), calls, stream, permissions_call_some_domain);
-    for (size_t i = 0; !may && i < sizeof prefixes / sizeof prefixes[0]; i++)
+    for (size_t i = 0; !may && i < countof(prefixes); i++)
         may =
             prefixes[i].len > 0 && holds_for_a_call(j, prefixes[i], calls, stream, permissions_publish_some);
     return may;
@@ -308,7 +304,7 @@ static bool may_answer(const struct judge *j, const struct effect *e)
 static bool is_own_subject(slice stream, slice subject)
 {
     static const char *const spaces[][2] = {{"KV_", "$KV."}, {"OBJ_", "$O."}};
-    for (size_t i = 0; i < sizeof spaces / sizeof spaces[0]; i++) {
+    for (size_t i = 0; i < countof(spaces); i++) {
         slice bucket = slice_from(stream, strlen(spaces[i][0]));
         slice rest = slice_from(subject, strlen(spaces[i][1])), token;
         if (slice_starts(stream, slice_str(spaces[i][0])) && slice_starts(subject, slice_str(spaces[i][1])))

@@ -8,23 +8,15 @@
 
 /* A TASK endpoint replies when its task is done, a NOW endpoint at once, and a LIST endpoint when all its
  * tasks are done. `stream` and `consumer` are the positions of those names in the subject. */
-#define TASK(asked, pattern, type, zeros, stream, consumer, name)                                   \
-    {                                                                                               \
-        pattern, type, zeros, JS_SCOPE_##asked, stream, consumer, start_##name, finish_##name, NULL \
-    }
-#define NOW(asked, pattern, type, zeros, stream, name)                              \
-    {                                                                               \
-        pattern, type, zeros, JS_SCOPE_##asked, stream, 0, start_##name, NULL, NULL \
-    }
-#define LIST(pattern, type, zeros, stream, name, gather)                                    \
-    {                                                                                       \
-        pattern, type, zeros, JS_SCOPE_META, stream, 0, start_##name, finish_##name, gather \
-    }
+#define TASK(asked, pattern, type, zeros, stream, consumer, name) \
+    {pattern, type, zeros, JS_SCOPE_##asked, stream, consumer, start_##name, finish_##name, NULL}
+#define NOW(asked, pattern, type, zeros, stream, name) \
+    {pattern, type, zeros, JS_SCOPE_##asked, stream, 0, start_##name, NULL, NULL}
+#define LIST(pattern, type, zeros, stream, name, gather) \
+    {pattern, type, zeros, JS_SCOPE_META, stream, 0, start_##name, finish_##name, gather}
 /* An endpoint that needs a cluster and replies only with success or an error. */
-#define CLUSTER(asked, pattern, type, stream, consumer, name)                                          \
-    {                                                                                                  \
-        pattern, type, "", JS_SCOPE_##asked, stream, consumer, start_##name, finish_cluster_call, NULL \
-    }
+#define CLUSTER(asked, pattern, type, stream, consumer, name) \
+    {pattern, type, "", JS_SCOPE_##asked, stream, consumer, start_##name, finish_cluster_call, NULL}
 /* The endpoints that move a stream, whose account and name are in the subject. A Go meta leader leaves the
  * subject of a move in the assignment, and the stream's leader then replies as to an update. */
 #define MOVES                                                                                  \
@@ -32,10 +24,7 @@
      start_account_move,        finish_stream_update,     NULL},                               \
         CLUSTER(SYSTEM, "ACCOUNT.STREAM.CANCEL_MOVE.*.*", "stream_cancel_move_response", 7, 0, \
                 account_cancel_move)
-#define SILENT(pattern)                                          \
-    {                                                            \
-        pattern, "", "", JS_SCOPE_SYSTEM, 0, 0, NULL, NULL, NULL \
-    }
+#define SILENT(pattern) {pattern, "", "", JS_SCOPE_SYSTEM, 0, 0, NULL, NULL, NULL}
 
 /* clang-format off */
 static const struct route routes[] = {
@@ -88,12 +77,10 @@ static const struct route system_routes[] = {
 };
 /* clang-format on */
 
-#define COUNT(a) (sizeof(a) / sizeof((a)[0]))
-
 const struct route *js_route_find(slice subject, bool of_system)
 {
     const struct route *list = of_system ? system_routes : routes;
-    size_t count = of_system ? COUNT(system_routes) : COUNT(routes);
+    size_t count = of_system ? countof(system_routes) : countof(routes);
     if (!slice_starts(subject, JS_API_PREFIX))
         return NULL;
     slice rest = slice_from(subject, JS_API_PREFIX.len);
@@ -106,7 +93,7 @@ const struct route *js_route_find(slice subject, bool of_system)
 
 const struct route *js_route_at(size_t index)
 {
-    if (index < COUNT(routes))
+    if (index < countof(routes))
         return &routes[index];
-    return index - COUNT(routes) < COUNT(system_routes) ? &system_routes[index - COUNT(routes)] : NULL;
+    return index - countof(routes) < countof(system_routes) ? &system_routes[index - countof(routes)] : NULL;
 }

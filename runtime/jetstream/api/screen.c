@@ -163,13 +163,11 @@ static void screen_settings(struct request *r, enum targets_call_kind kind)
 static bool may_call(const struct request *r, slice domain, const char *call, slice names)
 {
     const slice prefix = slice_first(r->m->subject, r->m->subject.len - r->call.len);
-    struct codec_out to = domain.len > 0
-                              ? js_format("$JS.%.*s.API%s%.*s", LOG_SLICE(domain), call, LOG_SLICE(names))
-                              : js_format("%.*s%s%.*s", LOG_SLICE(prefix), call, LOG_SLICE(names));
-    const bool allowed = codec_out_ok(&to) && all_mapped(r->account, codec_out_slice(&to),
-                                                         r->publisher->allows, r->publisher->ctx);
-    free(to.ptr);
-    return allowed;
+    SCOPED_OUT to = domain.len > 0
+                        ? js_format("$JS.%.*s.API%s%.*s", LOG_SLICE(domain), call, LOG_SLICE(names))
+                        : js_format("%.*s%s%.*s", LOG_SLICE(prefix), call, LOG_SLICE(names));
+    return codec_out_ok(&to) &&
+           all_mapped(r->account, codec_out_slice(&to), r->publisher->allows, r->publisher->ctx);
 }
 
 struct redrive_body {
@@ -246,8 +244,8 @@ static bool screen_restore(struct request *r)
     const int delivers = rule_for_deliveries(r);
     const bool loses_record = contains(before, "{\"delivers\":2,") &&
                               targets_go_to_other_account(account_share(r->account), r->m->subject);
-    struct codec_out list = js_format("[{\"delivers\":%d,%.*s%c%.*s", delivers, LOG_SLICE(slice_from(own, 1)),
-                                      before.len > 0 ? ',' : ']', LOG_SLICE(slice_from(before, 1)));
+    SCOPED_OUT list = js_format("[{\"delivers\":%d,%.*s%c%.*s", delivers, LOG_SLICE(slice_from(own, 1)),
+                                before.len > 0 ? ',' : ']', LOG_SLICE(slice_from(before, 1)));
     if (!codec_out_ok(&list) || list.len > CHECKED_MAX ||
         (recorded.len > 0 && !slice_starts(before, SLICE_LIT("[")))) {
         mark(r, CLIENT_INFO_CHECKED, delivers == DELIVERS_BY_LISTS ? NOTHING_ALLOWED : REFUSED);
@@ -262,7 +260,6 @@ static bool screen_restore(struct request *r)
             "(hardening.check_targets: the consumers of a backup cannot be checked through an import, "
             "so its user needs \"STREAM.RESTORE.*\" under the import's prefix in publish)",
             LOG_SLICE(slice_first(r->m->subject, 256)));
-    free(list.ptr);
     free(room);
     return !loses_record;
 }
@@ -302,7 +299,7 @@ bool js_screen_tells_denials(const struct permissions *p)
 
 static void mark_denied(struct request *r)
 {
-    struct codec_out entries = js_out();
+    SCOPED_OUT entries = js_out();
     permissions_put_denied(r->publisher->permissions, SLICE_EMPTY, &entries);
     slice rest = codec_out_ok(&entries) ? codec_out_slice(&entries) : SLICE_LIT(" >");
     while (rest.len > 0) {
@@ -311,7 +308,6 @@ static void mark_denied(struct request *r)
         mark(r, UNFINISHED_DENIED_HEADER, slice_make(rest.ptr + 1, len - 1));
         rest = slice_from(rest, len);
     }
-    free(entries.ptr);
 }
 
 /* A pull gets its publisher's deny entries if it asks for the list of unfinished messages, or for messages
@@ -403,12 +399,10 @@ bool js_screen_allows_create(slice requester, slice account, const struct consum
     slice to = consumer_settings_of(c).dead_letter;
     if (to.len == 0)
         return true;
-    struct codec_out checked = js_out();
+    SCOPED_OUT checked = js_out();
     js_requester_checked(requester, account, &checked);
     slice value = codec_out_ok(&checked) ? codec_out_slice(&checked) : SLICE_EMPTY;
-    bool allowed = (slice_eq(value, to) && !slice_eq(value, REFUSED)) || refuse(f, to, value);
-    free(checked.ptr);
-    return allowed;
+    return (slice_eq(value, to) && !slice_eq(value, REFUSED)) || refuse(f, to, value);
 }
 
 /* Judges a consumer of a backup by one publisher of the record, as the guard would judge its creation. */
@@ -448,7 +442,7 @@ bool js_screen_allows_restore(slice requester, struct delivery *d, struct accoun
     const slice to = consumer_settings_of(c).dead_letter;
     if (to.len == 0 && c->deliver_subject.len == 0)
         return true;
-    struct codec_out checked = js_out();
+    SCOPED_OUT checked = js_out();
     js_requester_checked(requester, a->name, &checked);
     uint8_t *room = must_malloc(CHECKED_MAX);
     bool allowed = codec_out_ok(&checked) || js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
@@ -465,6 +459,5 @@ bool js_screen_allows_restore(slice requester, struct delivery *d, struct accoun
     if (allowed && e != CODEC_JSON_ARRAY_END && (to.len > 0 || list.len > 0))
         allowed = refuse(f, to, value);
     free(room);
-    free(checked.ptr);
     return allowed;
 }

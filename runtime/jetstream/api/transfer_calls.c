@@ -224,7 +224,7 @@ static void answer_restored(struct js_api *api, const struct js_transfer *t, con
                             int64_t now)
 {
     const struct js_api_sink *sink = &api->options.sink;
-    struct codec_out out = js_out();
+    SCOPED_OUT out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_object(&w);
     reply_type(&w, "stream_create_response");
@@ -237,7 +237,6 @@ static void answer_restored(struct js_api *api, const struct js_transfer *t, con
     codec_json_object_end(&w);
     if (codec_out_ok(&out))
         sink->send(sink->ctx, t->account, t->reply, SLICE_EMPTY, codec_out_slice(&out), SLICE_EMPTY);
-    free(out.ptr);
 }
 
 void js_api_restore_dropped(struct js_api *api, const struct js_transfer *t)

@@ -94,7 +94,7 @@ static const struct codec_json_field stream_rows[] = {
     CODEC_JSON_FIELD(S, consumers, "Consumers", CODEC_JSON_T_RAW, CODEC_JSON_READ_ONLY),
 };
 #undef S
-enum { STREAM_ROWS = sizeof(stream_rows) / sizeof(stream_rows[0]) };
+enum { STREAM_ROWS = countof(stream_rows) };
 static const struct codec_json_table stream_table =
     CODEC_JSON_TABLE("server.streamAssignment", struct stream_assignment, stream_rows);
 
@@ -287,7 +287,7 @@ static void write_line(struct codec_out *out, const struct codec_json_table *tab
 void stream_assignment_write(struct codec_out *out, enum meta_op op, const struct stream_assignment *a)
 {
     struct stream_assignment shown = *a;
-    struct codec_out config = js_out();
+    SCOPED_OUT config = js_out();
     hide_secrets(&shown.client);
     if (a->stream.len == 0) {
         struct codec_json_writer w = codec_json_writer_on(&config);
@@ -298,7 +298,6 @@ void stream_assignment_write(struct codec_out *out, enum meta_op op, const struc
     write_line(out, &stream_table, &shown);
     if (!codec_out_ok(&config))
         fail(out);
-    free(config.ptr);
 }
 
 /* Appends the JSON to `out`, compressed as an S2 stream. */

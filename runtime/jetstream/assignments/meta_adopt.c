@@ -93,14 +93,13 @@ static bool read_create(slice body, struct notice *n, struct js_failure *f)
  * is unsupported. */
 static struct consumer_assignment *reparse_assignment(const struct consumer_assignment *a)
 {
-    struct codec_out entry = js_out();
+    SCOPED_OUT entry = js_out();
     struct js_failure unread = {0};
     consumer_assignment_write(&entry, META_ASSIGN_CONSUMER, a);
     struct consumer_assignment *read =
         codec_out_ok(&entry)
             ? consumer_assignment_read(META_ASSIGN_CONSUMER, slice_from(codec_out_slice(&entry), 1), &unread)
             : NULL;
-    free(entry.ptr);
     if (read == NULL || read->unsupported == NULL)
         return read;
     consumer_assignment_free(read);
@@ -194,7 +193,7 @@ static const struct codec_json_table offer_table = CODEC_JSON_TABLE("midge.adopt
 void meta_offer_write(struct codec_out *out, slice account, slice stream, slice peer, int64_t created,
                       const struct stream_config *config)
 {
-    struct codec_out json = js_out();
+    SCOPED_OUT json = js_out();
     struct codec_json_writer w = codec_json_writer_on(&json);
     stream_config_write(&w, config);
     const struct offer o = {NULL, account, stream, peer, js_time_at(created), codec_out_slice(&json)};
@@ -203,7 +202,6 @@ void meta_offer_write(struct codec_out *out, slice account, slice stream, slice 
         codec_json_write(&w, &offer_table, &o);
     else
         out->len = out->cap + 1;
-    free(json.ptr);
 }
 
 bool meta_lead_take_offer(struct meta_lead *l, slice body,

@@ -3,8 +3,8 @@
 #include "jetstream/raft_groups/manager.h"
 
 #define QUERY_INTERVAL (400 * RAFT_MS)
-#define STALLED        (6 * RAFT_S) /* After this time without progress, a quorum of the new servers is enough. */
-#define SILENT         (10 * RAFT_S) /* longer than an election, in which all running members send something */
+#define STALLED (6 * RAFT_S)  /* After this time without progress, a quorum of the new servers is enough. */
+#define SILENT  (10 * RAFT_S) /* longer than an election, in which all running members send something */
 
 void migration_note(struct migration *m, const struct peer_state *report, int64_t now)
 {

@@ -1,3 +1,4 @@
+#include "base/array.h"
 #include "jetstream/assignments/placement.h"
 #include "base/letter_case.h"
 #include "base/must.h"
@@ -455,7 +456,7 @@ bool placement_refuse(const struct placement_refusal *r, const struct stream_con
     char text[JS_FAILURE_TEXT];
     struct codec_out out = codec_out_on(text, sizeof(text));
     codec_out_put(&out, SLICE_LIT("no suitable peers for placement"));
-    for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++) {
+    for (size_t i = 0; i < countof(reasons); i++) {
         if (reasons[i].is)
             codec_out_put(&out, slice_str(reasons[i].text));
     }

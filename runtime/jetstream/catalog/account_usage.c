@@ -1,6 +1,7 @@
 #include "jetstream/catalog/account_usage.h"
 
 #include <assert.h>
+#include <stdckdint.h>
 
 /* Values of `limit` besides a number of bytes. */
 enum { UNLIMITED = -1, NO_SUCH_TIER = -2 };
@@ -21,7 +22,7 @@ static uint64_t bytes_of(const _Atomic int64_t *counter)
 static uint64_t times(uint64_t bytes, unsigned replicas)
 {
     uint64_t all;
-    return __builtin_mul_overflow(bytes, replicas, &all) || all > INT64_MAX ? INT64_MAX : all;
+    return ckd_mul(&all, bytes, replicas) || all > INT64_MAX ? INT64_MAX : all;
 }
 
 static int64_t limit_of(const struct catalog_limits *limits, unsigned tier, enum store_kind kind)

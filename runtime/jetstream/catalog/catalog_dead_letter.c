@@ -35,14 +35,12 @@ static bool loops_via_transform(struct walk *w, const struct catalog_stream *s, 
 {
     char why[TRANSFORM_ERROR_MAX];
     struct transform *t = transform_new(how.src, how.dest, TRANSFORM_ANY, why, sizeof why);
-    struct codec_out out = js_out();
+    SCOPED_OUT out = js_out();
     *matched = t != NULL && transform_matches(t, subject);
     if (*matched)
         transform_apply(t, subject, 0, &out);
     transform_free(t);
-    bool loops = *matched && codec_out_ok(&out) && next(w, s, codec_out_slice(&out));
-    free(out.ptr);
-    return loops;
+    return *matched && codec_out_ok(&out) && next(w, s, codec_out_slice(&out));
 }
 
 static bool loops_when_received(struct walk *, const struct catalog_stream *, slice subject);

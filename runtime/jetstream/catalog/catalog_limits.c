@@ -4,6 +4,7 @@
 
 #include "account/accounts.h"
 #include "identity/claims.h"
+#include <stdckdint.h>
 
 static int64_t limit_or_unlimited(int64_t n)
 {
@@ -95,7 +96,7 @@ struct catalog_totals catalog_account_totals(const struct catalog_account *a, in
 static int64_t add(int64_t a, int64_t b)
 {
     int64_t sum;
-    return __builtin_add_overflow(a, b, &sum) ? INT64_MAX : sum;
+    return ckd_add(&sum, a, b) ? INT64_MAX : sum;
 }
 
 /* Returns the bytes that a stream counts against its account's limits. Flat limits count each replica. */
@@ -104,7 +105,7 @@ static int64_t charged_bytes(const struct catalog_account *a, int64_t replicas, 
     int64_t all;
     if (bytes <= 0 || a->limits.tiered || replicas <= 1)
         return bytes <= 0 ? 0 : bytes;
-    return __builtin_mul_overflow(bytes, replicas, &all) ? INT64_MAX : all;
+    return ckd_mul(&all, bytes, replicas) ? INT64_MAX : all;
 }
 
 /* The totals of the account's other streams under the same limits. */

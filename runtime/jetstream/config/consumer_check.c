@@ -1,5 +1,6 @@
 /* Validates a consumer's configuration. The rules run in the Go server's order, so that both report the
  * same one of several errors (docs/spec/jetstream-api.md 8.2 and 8.3). */
+#include "base/array.h"
 #include "jetstream/config/check_private.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/metadata.h"
@@ -8,6 +9,7 @@
 #include <midge/duration.h>
 #include <midge/quote.h>
 #include <midge/subject.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 
 #define ACK_WAIT    (30 * SECOND)
@@ -265,7 +267,7 @@ static bool check_limits(struct consumer_check *k)
                               stream->max_ack_pending};
     bool unlimited =
         k->rules->server.limit_consumers && k->c.max_ack_pending < 0 && k->c.ack_policy != CONSUMER_ACK_NONE;
-    for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++) {
+    for (size_t i = 0; i < countof(limits); i++) {
         if (limits[i] > 0 && (unlimited || k->c.max_ack_pending > limits[i]))
             return js_fail_text(k->failure, JS_ERR_CONSUMER_MAX_PENDING_ACK_EXCESS, "%lld",
                                 (long long)limits[i]);
@@ -364,8 +366,8 @@ static bool check_sampling(struct consumer_check *k)
     int64_t value = 0;
     size_t i = sign;
     for (; i < s.len && s.ptr[i] >= '0' && s.ptr[i] <= '9'; i++)
-        fits = fits && !__builtin_mul_overflow(value, (int64_t)10, &value) &&
-               !__builtin_add_overflow(value, (int64_t)(s.ptr[i] - '0'), &value);
+        fits = fits && !ckd_mul(&value, value, (int64_t)10) &&
+               !ckd_add(&value, value, (int64_t)(s.ptr[i] - '0'));
     bool number = i == s.len && i > sign;
     if (number && fits && (value == 0 || s.ptr[0] != '-'))
         return true;
@@ -441,7 +443,7 @@ bool consumer_config_check(struct consumer_config *config, const struct consumer
     struct consumer_config checked;
     struct codec_json_pair *metadata = js_metadata_for_storage(&k.c.metadata, consumer_config_level(config));
     bool ok = metadata != NULL || js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
-    for (size_t i = 0; ok && i < sizeof(steps) / sizeof(steps[0]); i++)
+    for (size_t i = 0; ok && i < countof(steps); i++)
         ok = steps[i](&k);
     if (ok && !consumer_config_copy(&checked, &k.c))
         ok = js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);

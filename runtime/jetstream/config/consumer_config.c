@@ -63,7 +63,7 @@ static const struct codec_json_field rows[] = {
     FIELD_DURATION(C, priority_timeout, OMIT),
 };
 #undef C
-enum { ROWS = sizeof(rows) / sizeof(rows[0]) };
+enum { ROWS = countof(rows) };
 
 const struct codec_json_table consumer_config_table = {"server.ConsumerConfig", rows + 2, ROWS - 2,
                                                        sizeof(struct consumer_config)};

@@ -1,5 +1,6 @@
 #include "jetstream/config/consumer_settings.h"
 
+#include "base/array.h"
 #include "base/problem.h"
 #include "jetstream/config/metadata.h"
 #include "jetstream/config/stream_traits.h"
@@ -99,7 +100,7 @@ static const char *read_dead_letter(slice subject, struct consumer_settings *s)
         good = subject.ptr[i] > ' ' && subject.ptr[i] != 0x7f;
     if (!good)
         return "must be a subject without wildcards, of at most 1024 bytes";
-    for (size_t i = 0; i < sizeof reserved / sizeof reserved[0]; i++) {
+    for (size_t i = 0; i < countof(reserved); i++) {
         if (slice_starts(subject, slice_str(reserved[i])))
             return "must not be a subject that the server reserves";
     }
@@ -186,7 +187,7 @@ static const struct setting {
 
 static const struct setting *find_setting(slice key)
 {
-    for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
+    for (size_t i = 0; i < countof(settings); i++) {
         if (slice_eq_str(key, settings[i].key))
             return &settings[i];
     }

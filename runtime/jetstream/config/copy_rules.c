@@ -1,5 +1,6 @@
 #include "jetstream/config/copy_rules.h"
 
+#include "base/array.h"
 #include "base/header_lines.h"
 
 #include <strings.h>
@@ -67,7 +68,7 @@ static bool begins(enum copy_kind kind, slice line, const char *start)
 
 enum copy_action copy_action_for(enum copy_kind kind, slice line, const struct stream_config *to)
 {
-    for (size_t i = 0; i < sizeof header_rules / sizeof header_rules[0]; i++) {
+    for (size_t i = 0; i < countof(header_rules); i++) {
         const struct header_rule *r = &header_rules[i];
         if (begins(kind, line, r->start))
             return r->action[kind] != IF ? (enum copy_action)r->action[kind]

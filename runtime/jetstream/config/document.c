@@ -48,14 +48,13 @@ bool js_document_read(const struct codec_json_table *table, void *into, slice js
 static enum js_error try_member(const struct codec_json_table *table, slice member)
 {
     struct js_failure why = {0};
-    struct codec_out alone = js_format("{%.*s}", (int)member.len, (const char *)member.ptr);
+    SCOPED_OUT alone = js_format("{%.*s}", (int)member.len, (const char *)member.ptr);
     void *document = must_calloc(1, table->size);
     if (!codec_out_ok(&alone))
         js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
     else if (js_document_read(table, document, codec_out_slice(&alone), false, &why))
         js_document_free(table, document);
     free(document);
-    free(alone.ptr);
     return why.error;
 }
 
@@ -100,7 +99,7 @@ bool js_document_read_stored(const struct codec_json_table *table, void *into, s
     struct js_failure why = {0}, invalid = {0};
     if (js_document_read(table, into, json, strict, &why))
         return true;
-    struct codec_out readable = js_out();
+    SCOPED_OUT readable = js_out();
     bool ok = why.error == JS_ERR_INVALID_JSON && copy_readable(table, json, &readable, &invalid) &&
               invalid.error != JS_OK;
     if (ok && !strict) {
@@ -109,7 +108,6 @@ bool js_document_read_stored(const struct codec_json_table *table, void *into, s
         *f = ok || invalid.error == JS_ERR_INSUFFICIENT_RESOURCES ? invalid : why;
         ok = false;
     }
-    free(readable.ptr);
     return ok;
 }
 

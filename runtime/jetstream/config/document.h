@@ -8,6 +8,7 @@
 #ifndef JETSTREAM_DOCUMENT_H
 #define JETSTREAM_DOCUMENT_H
 
+#include "base/array.h"
 #include "jetstream/config/errors.h"
 
 /* Parses JSON into a document that owns no memory yet; fields that the JSON omits keep their values. Like

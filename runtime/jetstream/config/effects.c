@@ -231,7 +231,7 @@ static bool put_effect(void *out, const struct effect *e)
                            o->name,
                            o->external.api,
                            o->consumer.name};
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+    for (size_t i = 0; i < countof(parts); i++) {
         codec_out_put(out, slice_make(&parts[i].len, sizeof parts[i].len));
         codec_out_put(out, parts[i]);
     }
@@ -240,12 +240,9 @@ static bool put_effect(void *out, const struct effect *e)
 
 bool stream_effects_equal(const struct stream_config *a, const struct stream_config *b)
 {
-    struct codec_out x = js_out(), y = js_out();
-    const bool are_equal = stream_effects(a, put_effect, &x) && stream_effects(b, put_effect, &y) &&
-                           slice_eq(codec_out_slice(&x), codec_out_slice(&y));
-    free(x.ptr);
-    free(y.ptr);
-    return are_equal;
+    SCOPED_OUT x = js_out(), y = js_out();
+    return stream_effects(a, put_effect, &x) && stream_effects(b, put_effect, &y) &&
+           slice_eq(codec_out_slice(&x), codec_out_slice(&y));
 }
 
 static bool does_not_cover(void *wanted, const struct effect *e)

@@ -1,3 +1,4 @@
+#include "base/array.h"
 #include "jetstream/config/errors.h"
 #include <stdarg.h>
 #include <stdio.h>
@@ -10,7 +11,7 @@ struct row {
 };
 
 static const struct row table[] = {
-#define ROW(number, code, name, text) [(number)-FIRST] = {(code), (text)},
+#define ROW(number, code, name, text) [(number) - FIRST] = {(code), (text)},
     JS_ERROR_TABLE(ROW)
 #undef ROW
 };
@@ -19,7 +20,7 @@ static const struct row *find(enum js_error error)
 {
     static const struct row none = {0, ""};
     size_t i = (size_t)error - FIRST;
-    return i < sizeof(table) / sizeof(table[0]) ? &table[i] : &none;
+    return i < countof(table) ? &table[i] : &none;
 }
 
 int js_error_code(enum js_error error)

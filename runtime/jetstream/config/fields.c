@@ -11,10 +11,9 @@ static slice text_of(slice value, char buf[3 * TEXT_MAX])
     return slice_make(buf, codec_json_decode(&string, (uint8_t *)buf));
 }
 
-bool js_time_field_read(slice value, void *member, struct codec_arena *arena)
+bool js_time_field_read(slice value, void *member, struct codec_arena *)
 {
     char buf[3 * TEXT_MAX];
-    (void)arena;
     return value.ptr[0] == '"' && value.len <= TEXT_MAX && js_time_read(text_of(value, buf), member);
 }
 

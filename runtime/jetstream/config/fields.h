@@ -13,46 +13,66 @@ enum { KEEP = 0, OMIT = CODEC_JSON_OMIT_EMPTY };
 
 #define FIELD(T, member, kind, flag) CODEC_JSON_FIELD(T, member, #member, kind, flag)
 
-#define FIELD_AS(T, member, kind, flag, go)                                                \
-    {                                                                                      \
-        .name = #member, .name_len = sizeof(#member) - 1, .type = (kind), .flags = (flag), \
-        .offset = offsetof(T, member), .size = sizeof(((T *)0)->member), .go_type = (go)   \
-    }
+#define FIELD_AS(T, member, kind, flag, go) \
+    {.name = #member,                       \
+     .name_len = sizeof(#member) - 1,       \
+     .type = (kind),                        \
+     .flags = (flag),                       \
+     .offset = offsetof(T, member),         \
+     .size = sizeof(((T *)0)->member),      \
+     .go_type = (go)}
 #define FIELD_INT64(T, member, flag)    FIELD_AS(T, member, CODEC_JSON_T_INT, flag, "int64")
 #define FIELD_DURATION(T, member, flag) FIELD_AS(T, member, CODEC_JSON_T_INT, flag, "time.Duration")
 
 /* An array of structs that `tab` describes. */
-#define FIELD_ARRAY(T, member, flag, tab, go)                                                            \
-    {                                                                                                    \
-        .name = #member, .name_len = sizeof(#member) - 1, .type = CODEC_JSON_T_OBJECTS, .flags = (flag), \
-        .offset = offsetof(T, member), .size = sizeof(((T *)0)->member), .table = (tab), .go_type = (go) \
-    }
+#define FIELD_ARRAY(T, member, flag, tab, go) \
+    {.name = #member,                         \
+     .name_len = sizeof(#member) - 1,         \
+     .type = CODEC_JSON_T_OBJECTS,            \
+     .flags = (flag),                         \
+     .offset = offsetof(T, member),           \
+     .size = sizeof(((T *)0)->member),        \
+     .table = (tab),                          \
+     .go_type = (go)}
 /* FIELD_OBJECT is an optional object with a flag has_<member>. FIELD_FIXED is an object that is always
  * written. */
 #define FIELD_OBJECT(T, member, tab) CODEC_JSON_FIELD_OBJECT(T, member, has_##member, #member, OMIT, tab)
-#define FIELD_FIXED(T, member, tab)                                                                   \
-    {                                                                                                 \
-        .name = #member, .name_len = sizeof(#member) - 1, .type = CODEC_JSON_T_OBJECT, .flags = KEEP, \
-        .offset = offsetof(T, member), .size = sizeof(((T *)0)->member), .table = (tab)               \
-    }
+#define FIELD_FIXED(T, member, tab)    \
+    {.name = #member,                  \
+     .name_len = sizeof(#member) - 1,  \
+     .type = CODEC_JSON_T_OBJECT,      \
+     .flags = KEEP,                    \
+     .offset = offsetof(T, member),    \
+     .size = sizeof(((T *)0)->member), \
+     .table = (tab)}
 
 /* The offset of a member, which must be a struct js_time. */
-#define TIME_AT(T, member) _Generic(((T *)0)->member, struct js_time : offsetof(T, member))
+#define TIME_AT(T, member) _Generic(((T *)0)->member, struct js_time: offsetof(T, member))
 /* FIELD_TIME is an optional time with a flag has_<member>. FIELD_TIME_FIXED is a time that is always
  * written. */
-#define FIELD_TIME(T, member)                                                                         \
-    {                                                                                                 \
-        .name = #member, .name_len = sizeof(#member) - 1, .type = CODEC_JSON_T_CUSTOM, .flags = OMIT, \
-        .offset = TIME_AT(T, member), .size = sizeof(((T *)0)->member),                               \
-        .has = 1 + offsetof(T, has_##member), .go_type = "time.Time", .read = js_time_field_read,     \
-        .refusal = js_time_field_refusal, .write = js_time_field_write                                \
-    }
-#define FIELD_TIME_FIXED(T, member, key)                                                           \
-    {                                                                                              \
-        .name = (key), .name_len = sizeof(key) - 1, .type = CODEC_JSON_T_CUSTOM, .flags = KEEP,    \
-        .offset = TIME_AT(T, member), .size = sizeof(((T *)0)->member), .go_type = "time.Time",    \
-        .read = js_time_field_read, .refusal = js_time_field_refusal, .write = js_time_field_write \
-    }
+#define FIELD_TIME(T, member)              \
+    {.name = #member,                      \
+     .name_len = sizeof(#member) - 1,      \
+     .type = CODEC_JSON_T_CUSTOM,          \
+     .flags = OMIT,                        \
+     .offset = TIME_AT(T, member),         \
+     .size = sizeof(((T *)0)->member),     \
+     .has = 1 + offsetof(T, has_##member), \
+     .go_type = "time.Time",               \
+     .read = js_time_field_read,           \
+     .refusal = js_time_field_refusal,     \
+     .write = js_time_field_write}
+#define FIELD_TIME_FIXED(T, member, key) \
+    {.name = (key),                      \
+     .name_len = sizeof(key) - 1,        \
+     .type = CODEC_JSON_T_CUSTOM,        \
+     .flags = KEEP,                      \
+     .offset = TIME_AT(T, member),       \
+     .size = sizeof(((T *)0)->member),   \
+     .go_type = "time.Time",             \
+     .read = js_time_field_read,         \
+     .refusal = js_time_field_refusal,   \
+     .write = js_time_field_write}
 
 bool js_time_field_read(slice value, void *member, struct codec_arena *);
 void js_time_field_refusal(struct codec_out *, slice value);
@@ -61,20 +81,29 @@ void js_time_field_write(struct codec_json_writer *, const void *member);
 /* An enum with the values 0, 1, 2 and so on, written as words. Use FIELD_ENUM(struct s, member, OMIT,
  * colour) together with ENUM_WORDS(colour, WORDS_PLAIN, "none", "red", "blue"). OMIT leaves out the first
  * value. */
-#define FIELD_ENUM(T, member, flag, word)                                                               \
-    {                                                                                                   \
-        .name = #member, .name_len = sizeof(#member) - 1, .type = CODEC_JSON_T_CUSTOM, .flags = (flag), \
-        .offset = offsetof(T, member), .size = sizeof(((T *)0)->member), .read = word##_read,           \
-        .empty = js_enum_field_empty, .write = word##_write                                             \
-    }
+#define FIELD_ENUM(T, member, flag, word) \
+    {.name = #member,                     \
+     .name_len = sizeof(#member) - 1,     \
+     .type = CODEC_JSON_T_CUSTOM,         \
+     .flags = (flag),                     \
+     .offset = offsetof(T, member),       \
+     .size = sizeof(((T *)0)->member),    \
+     .read = word##_read,                 \
+     .empty = js_enum_field_empty,        \
+     .write = word##_write}
 
 /* Like FIELD_ENUM, with a function word##_refusal that writes the error text (codec_json_field.refusal). */
-#define FIELD_ENUM_WITH_ERROR(T, member, flag, word)                                                    \
-    {                                                                                                   \
-        .name = #member, .name_len = sizeof(#member) - 1, .type = CODEC_JSON_T_CUSTOM, .flags = (flag), \
-        .offset = offsetof(T, member), .size = sizeof(((T *)0)->member), .read = word##_read,           \
-        .refusal = word##_refusal, .empty = js_enum_field_empty, .write = word##_write                  \
-    }
+#define FIELD_ENUM_WITH_ERROR(T, member, flag, word) \
+    {.name = #member,                                \
+     .name_len = sizeof(#member) - 1,                \
+     .type = CODEC_JSON_T_CUSTOM,                    \
+     .flags = (flag),                                \
+     .offset = offsetof(T, member),                  \
+     .size = sizeof(((T *)0)->member),               \
+     .read = word##_read,                            \
+     .refusal = word##_refusal,                      \
+     .empty = js_enum_field_empty,                   \
+     .write = word##_write}
 
 enum js_words_how {
     WORDS_PLAIN = 0,

@@ -6,6 +6,7 @@
 
 #include "base/duration.h"
 #include <midge/quote.h>
+#include <stdckdint.h>
 #include <time.h>
 
 #define ZERO_SECONDS INT64_C(-62135596800) /* 0001-01-01T00:00:00Z */
@@ -17,8 +18,8 @@ int64_t js_time_ns(struct js_time t)
     int64_t ns;
     if (js_time_is_zero(t))
         return STORE_TIME_NONE;
-    if (__builtin_mul_overflow(t.seconds, (int64_t)NS_PER_SECOND, &ns) ||
-        __builtin_add_overflow(ns, (int64_t)t.nanos, &ns) || ns == STORE_TIME_NONE)
+    if (ckd_mul(&ns, t.seconds, (int64_t)NS_PER_SECOND) || ckd_add(&ns, ns, (int64_t)t.nanos) ||
+        ns == STORE_TIME_NONE)
         return t.seconds < 0 ? STORE_TIME_NONE + 1 : INT64_MAX;
     return ns;
 }

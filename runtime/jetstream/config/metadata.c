@@ -1,8 +1,10 @@
+#include "base/array.h"
 #include "jetstream/config/metadata.h"
 #include "base/problem.h"
 #include "store/format/hash.h"
 #include "jetstream/config/limits.h"
 #include "jetstream/config/tier_settings.h"
+#include <stdckdint.h>
 #include <stdlib.h>
 
 #define KEY_LEVEL    SLICE_LIT("_nats.level")
@@ -32,9 +34,8 @@ bool js_metadata_supported(const struct codec_json_map *map)
     slice digits = text.len > 0 && (text.ptr[0] == '+' || text.ptr[0] == '-') ? slice_from(text, 1) : text;
     int64_t level = 0;
     for (size_t i = 0; i < digits.len; i++) {
-        if (digits.ptr[i] < '0' || digits.ptr[i] > '9' ||
-            __builtin_mul_overflow(level, (int64_t)10, &level) ||
-            __builtin_add_overflow(level, (int64_t)(digits.ptr[i] - '0'), &level))
+        if (digits.ptr[i] < '0' || digits.ptr[i] > '9' || ckd_mul(&level, level, (int64_t)10) ||
+            ckd_add(&level, level, (int64_t)(digits.ptr[i] - '0')))
             return false;
     }
     return text.len == 0 || (digits.len > 0 && (text.ptr[0] == '-' || level <= JS_API_LEVEL));
@@ -211,7 +212,7 @@ bool js_metadata_is_setting(slice key)
                                          TIER_READ_ONLY_KEY,  TIER_RECLAIM_KEY,     TIER_SKIP_KEY,
                                          "midge.accept_loss", "midge.mirror_resume"};
     bool is_setting = slice_starts(key, SLICE_LIT("midge."));
-    for (size_t i = 0; is_setting && i < sizeof others / sizeof others[0]; i++)
+    for (size_t i = 0; is_setting && i < countof(others); i++)
         is_setting = !slice_eq_str(key, others[i]);
     return is_setting;
 }

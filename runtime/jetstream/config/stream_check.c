@@ -225,7 +225,7 @@ static bool run(struct stream_check *k)
         check_persistence, check_mirror,   check_sources,   check_prefixes,  check_cycles,
         check_subjects,    check_account,  check_transform, check_republish, check_placement,
     };
-    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+    for (size_t i = 0; i < countof(steps); i++) {
         if (!steps[i](k))
             return false;
     }

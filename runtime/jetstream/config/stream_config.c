@@ -134,7 +134,7 @@ static const struct codec_json_field rows[] = {
     FIELD(struct stream_document, pedantic, CODEC_JSON_T_BOOL, OMIT),
 };
 #undef S
-enum { ROWS = sizeof(rows) / sizeof(rows[0]) };
+enum { ROWS = countof(rows) };
 
 const struct codec_json_table stream_config_table = {"server.StreamConfig", rows + 1, ROWS - 2,
                                                      sizeof(struct stream_config)};

@@ -280,14 +280,12 @@ static bool captures_own_deliveries(slice prefix, slice subject, bool *ok)
 {
     if (subject.ptr[subject.len - 1] != '>')
         return false;
-    struct codec_out out = js_out();
+    SCOPED_OUT out = js_out();
     codec_out_put(&out, prefix);
     codec_out_byte(&out, '.');
     codec_out_put(&out, subject);
     *ok = codec_out_ok(&out);
-    bool collides = *ok && codec_subject_collide(subject, codec_out_slice(&out));
-    free(out.ptr);
-    return collides;
+    return *ok && codec_subject_collide(subject, codec_out_slice(&out));
 }
 
 /* Checks the deliver prefix against the subjects of one origin in this account. */

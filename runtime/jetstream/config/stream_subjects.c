@@ -1,5 +1,6 @@
 /* Validates a stream's subjects, subject transform and republishing (docs/spec/jetstream-api.md 7.2, rows
  * 33 to 46). */
+#include "base/array.h"
 #include "jetstream/config/check_private.h"
 #include "interest/transform.h"
 #include "jetstream/config/overlap.h"
@@ -18,7 +19,7 @@ static slice all(void)
 static bool check_system_subjects(struct stream_check *k, slice s)
 {
     static const char *const ours[] = {"$JS.>", "$JSC.>", "$NRG.>"};
-    for (size_t i = 0; i < sizeof(ours) / sizeof(ours[0]); i++) {
+    for (size_t i = 0; i < countof(ours); i++) {
         if (codec_subject_collide(s, slice_str(ours[i])) &&
             !codec_subject_subset(s, SLICE_LIT("$JS.EVENT.>")))
             return refuse(k, "subjects that overlap with jetstream api require no-ack to be true");

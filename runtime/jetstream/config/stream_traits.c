@@ -1,3 +1,4 @@
+#include "base/array.h"
 #include "jetstream/config/stream_traits.h"
 
 static const struct {
@@ -17,7 +18,7 @@ enum stream_kind stream_kind_of(slice name)
         return STREAM_KIND_OBJECTS;
     if (!slice_starts(name, SLICE_LIT("$")))
         return STREAM_KIND_PLAIN;
-    for (size_t i = 0; i < sizeof mqtt_streams / sizeof mqtt_streams[0]; i++) {
+    for (size_t i = 0; i < countof(mqtt_streams); i++) {
         if (slice_eq_str(name, mqtt_streams[i].name))
             return mqtt_streams[i].kind;
     }

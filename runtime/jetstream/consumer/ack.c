@@ -12,7 +12,7 @@ static void acknowledge_all(struct consumer *c, uint64_t dseq, uint64_t seq, int
 {
     const struct consumer_state *s = state_of(c);
     const struct seqmap_entry *e;
-    struct byte_buf settled = {0};
+    SCOPED_BUF settled = {0};
     uint64_t last = 0;
     for (uint64_t at = 0; (e = seqmap_after(&s->redelivered, at)) != NULL && e->key <= seq;) {
         at = e->key;
@@ -35,7 +35,6 @@ static void acknowledge_all(struct consumer *c, uint64_t dseq, uint64_t seq, int
         c->sink->settled(c->ctx, take_u64(&r));
     if (settled.failed)
         c->sink->settled(c->ctx, 0);
-    buf_free(&settled);
 }
 
 void settle(struct consumer *c, uint64_t dseq, uint64_t seq, bool tell, int64_t now)

@@ -33,6 +33,7 @@
 #include "jetstream/config/stream_traits.h"
 #include "jetstream/consumer/epochs.h"
 #include "store/consumer_store.h"
+#include <stdckdint.h>
 
 #define CONSUMER_NOW  0         /* for sink->wake: later in this turn */
 #define CONSUMER_IDLE INT64_MAX /* for sink->wake: not before the next input */
@@ -80,7 +81,7 @@ struct consumer_stream {
 static inline int64_t monotonic_of(const struct consumer_stream *s, int64_t wall)
 {
     int64_t at;
-    if (__builtin_sub_overflow(wall, s->wall_offset, &at))
+    if (ckd_sub(&at, wall, s->wall_offset))
         return wall > 0 ? INT64_MAX : 1;
     return at > 0 ? at : 1;
 }

@@ -133,7 +133,7 @@ struct workers {
     /* From message `first` on, first deliveries went to `worker`. The runs are sorted by `first`. */
     struct worker_run {
         uint64_t first, worker;
-    } * runs;
+    } *runs;
     size_t count, cap;
     struct worker_run last; /* a copy of the last run */
     /* Maps the messages of all other deliveries to their workers, in `a`. For a delivery that was withheld,

@@ -1,5 +1,6 @@
 #include "jetstream/consumer/dead_copy.h"
 
+#include "base/array.h"
 #include "base/header_lines.h"
 #include "jetstream/config/copy_rules.h"
 #include "jetstream/config/errors.h"
@@ -132,9 +133,9 @@ static bool make_signature(slice hdr, slice data, slice secret, char text[SIGNAT
 {
     static const char *const names[] = {"Nats-Msg-Id",  OURS "Subject", OURS "Sequence", OURS "Time-Stamp",
                                         OURS "Omitted", OURS "Key",     OURS "Reason"};
-    struct byte_buf covered = {0};
+    SCOPED_BUF covered = {0};
     uint8_t mac[32];
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+    for (size_t i = 0; i < countof(names); i++)
         put_counted(&covered, value_of(hdr, names[i]));
     for ((void)header_lines_next(&hdr); hdr.len > 0;) {
         const slice line = header_lines_next(&hdr);
@@ -148,7 +149,6 @@ static bool make_signature(slice hdr, slice data, slice secret, char text[SIGNAT
         crypt_kek(secret, buf_view(&covered), slice_make(slice_ptr(data), data.len), mac);
         sodium_bin2hex(text, SIGNATURE_TEXT + 1, mac, SIGNATURE_BYTES);
     }
-    buf_free(&covered);
     return is_whole;
 }
 

@@ -29,10 +29,8 @@ bool consumer_matches(const struct consumer *c, slice subject)
     return store_filter_matches(filter_of(c), subject);
 }
 
-static bool stop_at_first(void *ctx, void *who)
+static bool stop_at_first(void *, void *)
 {
-    (void)ctx;
-    (void)who;
     return false;
 }
 

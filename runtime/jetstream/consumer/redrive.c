@@ -206,7 +206,7 @@ void redrive_free(struct consumer *c)
 static void send_reply(const struct consumer *c, slice to, bool release, const struct redrive *r,
                        const struct js_failure *failure, bool more)
 {
-    struct codec_out out = js_out();
+    SCOPED_OUT out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_object(&w);
     codec_json_put_string(&w, "type",
@@ -237,7 +237,6 @@ static void send_reply(const struct consumer *c, slice to, bool release, const s
     const struct consumer_message m = {.how = CONSUMER_SEND_REPLY, .to = to, .data = codec_out_slice(&out)};
     if (codec_out_ok(&out))
         (void)c->sink->dead_letter(c->ctx, &m); /* a client without a reply repeats its request */
-    free(out.ptr);
 }
 
 static void make_deliverable(struct consumer *c, uint64_t seq, int64_t now)
@@ -500,7 +499,7 @@ static void store_again(struct consumer *c, const struct dead_letter_view *v, co
         return;
     }
     redriven_removed(c, v->seq, false, now);
-    struct codec_out hdr = js_out();
+    SCOPED_OUT hdr = js_out();
     dead_copy_redrive_headers(&hdr, v, l->hdrs);
     const struct consumer_message m = {
         .how = CONSUMER_SEND_STORE, .hdr = codec_out_slice(&hdr), .data = l->data};
@@ -508,7 +507,6 @@ static void store_again(struct consumer *c, const struct dead_letter_view *v, co
         send_step(c, STEP_STORE, m, now);
     else
         fail(c, SLICE_LIT("out of memory"), now);
-    free(hdr.ptr);
 }
 
 /* Makes the message pending again with the mark CONSUMER_REDRIVING. It takes the consumer sequence of the

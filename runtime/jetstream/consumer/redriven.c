@@ -94,7 +94,7 @@ void redriven_confirm(struct consumer *c, bool all)
 {
     if (c->redriven == NULL)
         return;
-    struct byte_buf list = c->redriven->unconfirmed;
+    SCOPED_BUF list = c->redriven->unconfirmed;
     c->redriven->unconfirmed = (struct byte_buf){0};
     for (struct byte_reader r = byte_reader_of(buf_view(&list)); !list.failed && reader_left(&r) > 0;) {
         const uint8_t *begin = r.p;
@@ -105,7 +105,6 @@ void redriven_confirm(struct consumer *c, bool all)
         else
             buf_bytes(&c->redriven->unconfirmed, begin, (size_t)(r.p - begin));
     }
-    buf_free(&list);
 }
 
 void redriven_reset(struct consumer *c)

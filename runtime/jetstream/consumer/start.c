@@ -82,12 +82,8 @@ void raise_start(struct consumer *c, uint64_t start, int64_t now)
     c->begun = state_of(c)->delivered;
 }
 
-static bool ends_search(void *ctx, uint64_t seq, slice consumer, slice subject)
+static bool ends_search(void *, uint64_t, slice, slice)
 {
-    (void)ctx;
-    (void)seq;
-    (void)consumer;
-    (void)subject;
     return false;
 }
 

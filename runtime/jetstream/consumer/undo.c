@@ -6,6 +6,7 @@
  */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "base/array.h"
 #include "jetstream/consumer/missed_undo.h"
 #include "store/absence.h"
 #include "store/tail.h"
@@ -232,8 +233,8 @@ void undo_note(struct consumer *c, uint64_t seq)
     if (!may_roll_back(c))
         return;
     store_progress(c->stream->store, &p);
-    struct byte_buf remarks = {0};
-    for (size_t i = 0; i < sizeof ending / sizeof ending[0]; i++) {
+    SCOPED_BUF remarks = {0};
+    for (size_t i = 0; i < countof(ending); i++) {
         const struct remark one = remark_on(c, ending[i], seq);
         if (one.a != 0 || one.text.len > 0)
             remark_write(&remarks, &one);
@@ -244,7 +245,6 @@ void undo_note(struct consumer *c, uint64_t seq)
         buf_bytes(&c->undo, &r, sizeof r);
         buf_slice(&c->undo, buf_view(&remarks));
     }
-    buf_free(&remarks);
 }
 
 /* Sets the remarks of the record at that offset again. An allocation failure may have cut off the last. */

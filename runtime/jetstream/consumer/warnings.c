@@ -2,6 +2,7 @@
  * and in the consumer's info. */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "base/array.h"
 #include "jetstream/config/metadata.h"
 #include <strings.h>
 
@@ -64,7 +65,7 @@ static const struct {
      "midge.dead_letter is used as written: its only placeholder is {{key}}, as the last token", false},
     {lacks_listener, "no stream listens on the subject of midge.dead_letter", true},
 };
-enum { WARNINGS = sizeof warnings / sizeof warnings[0] };
+enum { WARNINGS = countof(warnings) };
 
 void warn_of_settings(const struct consumer *c, bool starting)
 {
@@ -87,7 +88,7 @@ void warn_of_update(const struct consumer *c, const struct consumer_config *old)
     const struct codec_json_pair *p;
     for (size_t at = 0; (p = js_metadata_next_omitted(&c->config.metadata, &old->metadata, &at)) != NULL;) {
         const char *effect = "has lost a setting";
-        for (size_t i = 0; i < sizeof effects / sizeof effects[0]; i++)
+        for (size_t i = 0; i < countof(effects); i++)
             effect = slice_eq_str(p->key, effects[i][0]) ? effects[i][1] : effect;
         consumer_log(c, 2, "%s: an update has removed %.*s", effect, (int)slice_first(p->key, 64).len,
                      (const char *)p->key.ptr);

@@ -1,5 +1,6 @@
 #include "jetstream/directory/account_dirs.h"
 
+#include "base/array.h"
 #include "base/sync_exemption.h"
 #include "store/dir_lock.h"
 #include "store/journal.h"
@@ -17,7 +18,7 @@ static const char *const parts[] = {"streams", "_js_", "set-aside", "__snapshots
 
 static bool is_part(slice name)
 {
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+    for (size_t i = 0; i < countof(parts); i++) {
         if (slice_eq_str(name, parts[i]))
             return true;
     }
@@ -130,7 +131,7 @@ enum store_rc account_dirs_record(const struct store_root *r, slice account)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     char path[DISK_PATH_MAX], dir[DISK_PATH_MAX];
-    struct byte_buf before = {0}, after = {0};
+    SCOPED_BUF before = {0}, after = {0};
     bool is_missing = !account_dir_is_plain(account);
     enum store_rc rc = read_record(r, path, &before);
     for (const char *name = NULL; (name = account_dirs_next(&before, name)) != NULL;) {
@@ -152,8 +153,6 @@ enum store_rc account_dirs_record(const struct store_root *r, slice account)
     if (rc == STORE_OK && memchr(account.ptr, '/', account.len) != NULL && !account_dir_is_outside(account))
         rc = root_path(r, dir, "%.*s", ROOT_TEXT(account)) ? files_make_dirs(r->disk, dir, false)
                                                            : STORE_INVALID;
-    buf_free(&before);
-    buf_free(&after);
     return rc;
 }
 
@@ -229,7 +228,7 @@ enum store_rc account_dir_remove(const struct store_root *r, slice account)
     if (root_lacks(r, dir))
         return STORE_OK;
     enum store_rc rc = STORE_OK;
-    for (size_t i = 0; rc == STORE_OK && i < sizeof parts / sizeof parts[0]; i++)
+    for (size_t i = 0; rc == STORE_OK && i < countof(parts); i++)
         rc = files_path(path, dir, parts[i]) ? files_remove_tree(r->disk, path) : STORE_INVALID;
     if (rc != STORE_OK)
         return rc;

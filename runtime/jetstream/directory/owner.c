@@ -31,13 +31,12 @@ static const struct codec_json_table table = CODEC_JSON_TABLE("midge.owner", str
 static enum store_rc read_record(const struct store_root *r, struct store_owner *o)
 {
     char path[DISK_PATH_MAX];
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     struct js_failure why = {0};
     enum store_rc rc =
         root_path(r, path, OWNER_FILE) ? files_read(r->disk, path, FILE_MAX, &file) : STORE_INVALID;
     if (rc == STORE_OK && (file.len == 0 || !js_document_read(&table, o, buf_view(&file), false, &why)))
         rc = why.error == JS_ERR_INSUFFICIENT_RESOURCES ? STORE_NO_MEMORY : STORE_CORRUPT;
-    buf_free(&file);
     return rc == STORE_CORRUPT ? STORE_NOT_FOUND : rc;
 }
 
@@ -47,14 +46,13 @@ enum store_rc owner_write(const struct store_root *r, const struct store_owner *
     char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
     if (!root_path(r, dir, ROOT_STAGING) || !root_path(r, path, OWNER_FILE))
         return STORE_INVALID;
-    struct codec_out out = js_out();
+    SCOPED_OUT out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_write(&w, &table, o);
     codec_out_byte(&out, '\n');
     enum store_rc rc = codec_out_ok(&out) ? files_make_dir(r->disk, dir) : STORE_NO_MEMORY;
     if (rc == STORE_OK)
         rc = files_write(r->disk, path, codec_out_slice(&out), dir);
-    free(out.ptr);
     /* A single server needs no adoption list, because it writes a complete one when it joins a cluster. */
     if (rc == STORE_OK && !o->member && adopt_list_may_exist(r))
         rc = adopt_list_write(r->disk, r->dir, SLICE_EMPTY);
@@ -117,11 +115,10 @@ enum store_rc owner_note_old_name(const struct store_root *r, slice name)
 slice owner_old_name(const struct store_root *r, char text[JS_NAME_MAX + 1])
 {
     char path[DISK_PATH_MAX];
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     bool read =
         root_path(r, path, OWNER_OLD_NAME_FILE) && files_read(r->disk, path, JS_NAME_MAX, &file) == STORE_OK;
     snprintf(text, JS_NAME_MAX + 1, "%.*s", ROOT_TEXT(read ? buf_view(&file) : SLICE_EMPTY));
-    buf_free(&file);
     return slice_str(text);
 }
 
@@ -204,13 +201,12 @@ static bool search_meta_group(struct search *s, slice configured, char err[OWNER
 
 static enum store_rc search_streams(struct search *s)
 {
-    struct byte_buf list = {0};
+    SCOPED_BUF list = {0};
     enum store_rc rc = adopt_list_read(s->root->disk, s->root->dir, &list);
     if (rc == STORE_OK || rc == STORE_NOT_FOUND)
         rc = adopt_index_make(&s->listed, buf_view(&list)) ? search_each(s, "streams", note_stream)
                                                            : STORE_NO_MEMORY;
     adopt_index_free(&s->listed);
-    buf_free(&list);
     return rc;
 }
 
@@ -258,7 +254,7 @@ enum membership { MEMBERS_UNKNOWN, MEMBER, STRANGER };
 static enum membership membership_of(const struct store_root *r, slice system_account, slice server)
 {
     char path[DISK_PATH_MAX];
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     struct raft_peers peers = {0};
     raft_id ids[RAFT_PEERS_MAX];
     char self[8];
@@ -269,7 +265,6 @@ static enum membership membership_of(const struct store_root *r, slice system_ac
     enum membership result = known ? STRANGER : MEMBERS_UNKNOWN;
     for (uint32_t i = 0; known && i < peers.count; i++)
         result = ids[i] == raft_id_of(self) ? MEMBER : result;
-    buf_free(&file);
     return result;
 }
 
@@ -497,7 +492,7 @@ static void put_confirmation(struct codec_out *out, const struct store_owner *o,
                  {"cluster.name", o->cluster, server->cluster},
                  {"system_account", o->system_account, server->system_account}};
     size_t before = out->len;
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         if (names[i].stored.len > 0 && !slice_eq(names[i].stored, names[i].configured))
             put(out, "%s%s=%.*s", out->len == before ? "with jetstream.confirm_change: \"" : " ",
                 names[i].key, ROOT_TEXT(names[i].stored));
@@ -509,7 +504,7 @@ static void put_confirmation(struct codec_out *out, const struct store_owner *o,
 static void refuse_member(const struct store_root *r, const struct owner_survey *v,
                           const struct store_owner *server, struct codec_out *out)
 {
-    struct codec_out options = js_out();
+    SCOPED_OUT options = js_out();
     slice system = v->owner.system_account;
     bool other_system = v->has_meta_group && !slice_eq(system, server->system_account);
     compare_names(r, v, server, out, &options);
@@ -533,13 +528,12 @@ static void refuse_member(const struct store_root *r, const struct owner_survey 
                  "into a new cluster, as only copies, ");
         owner_put_make_single(out, r, v->owner.server);
     }
-    free(options.ptr);
 }
 
 bool owner_admits(const struct store_root *r, const struct owner_survey *v, const struct store_owner *server,
                   char err[OWNER_ERROR_MAX])
 {
-    struct codec_out out = js_out();
+    SCOPED_OUT out = js_out();
     if (v->bound > 0 && server->member)
         refuse_member(r, v, server, &out);
     else if (v->bound > 0 && (v->recorded || v->replica[0] != '\0'))
@@ -548,7 +542,6 @@ bool owner_admits(const struct store_root *r, const struct owner_survey *v, cons
     if (refused)
         snprintf(err, OWNER_ERROR_MAX, "%.*s",
                  ROOT_TEXT(codec_out_ok(&out) ? codec_out_slice(&out) : SLICE_LIT("out of memory")));
-    free(out.ptr);
     return !refused && (!server->member || check_key(r, v, err));
 }
 
@@ -576,7 +569,7 @@ enum store_rc owner_move_groups(const struct store_root *r, slice from, slice to
  * which older builds marked an unfinished adoption, is replaced by a list too. */
 static enum store_rc list_for_adoption(const struct store_root *r, bool joins)
 {
-    struct byte_buf list = {0};
+    SCOPED_BUF list = {0};
     enum store_rc rc = adopt_list_read(r->disk, r->dir, &list);
     bool exists = rc == STORE_OK;
     if (joins || (exists && list.len == 0)) {
@@ -585,7 +578,6 @@ static enum store_rc list_for_adoption(const struct store_root *r, bool joins)
         if (rc == STORE_OK && (exists || list.len > 0))
             rc = adopt_list_write(r->disk, r->dir, buf_view(&list));
     }
-    buf_free(&list);
     return rc == STORE_NOT_FOUND ? STORE_OK : rc;
 }
 

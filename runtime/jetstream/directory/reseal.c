@@ -19,7 +19,7 @@ static enum store_rc reseal(const struct resealing *p, const char *dir, const ch
     char path[DISK_PATH_MAX];
     uint8_t kek[32], sealed[CRYPT_KEY_FILE_MAX];
     struct store_keys keys = r->keys;
-    struct byte_buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     struct crypt_key key;
     bool foreign;
     keys.info = p->from;
@@ -37,7 +37,6 @@ static enum store_rc reseal(const struct resealing *p, const char *dir, const ch
         crypt_forget(&key);
         explicit_bzero(kek, sizeof kek);
     }
-    buf_free(&bytes);
     return files_trouble(rc) ? rc : STORE_OK;
 }
 

@@ -128,7 +128,7 @@ static bool failure_may_hide_streams(const char *account, enum store_rc rc)
 
 static enum store_rc each(const struct store_root *r, const char *child, root_each_fn fn, void *ctx, bool all)
 {
-    struct byte_buf accounts = {0};
+    SCOPED_BUF accounts = {0};
     enum store_rc rc = account_dirs_list(r, &accounts);
     if (!all && accounts.len > 0 && !accounts.failed)
         rc = STORE_OK;
@@ -145,7 +145,6 @@ static enum store_rc each(const struct store_root *r, const char *child, root_ea
             more = !names.is_dir[j] || fn(ctx, slice_str(account), slice_str(names.names[j]));
         files_free_list(&names);
     }
-    buf_free(&accounts);
     return rc;
 }
 
@@ -268,7 +267,7 @@ enum store_rc root_settle_edits(const struct store_root *r, const char *path)
 static enum store_rc edit(const struct store_root *r, const struct asset_name *a, int64_t created)
 {
     struct document d;
-    struct codec_out out = js_out();
+    SCOPED_OUT out = js_out();
     enum store_rc rc = rc_of(read_document(r, a, &d), &d);
     slice json = buf_view(&d.file.json);
     if (rc == STORE_OK)
@@ -278,7 +277,6 @@ static enum store_rc edit(const struct store_root *r, const struct asset_name *a
     if (rc == STORE_OK && out.len > 0)
         rc = meta_write(r->disk, d.dir, &d.sum_key, d.file.encrypted ? &d.file.key : NULL, r->random,
                         r->random_ctx, codec_out_slice(&out));
-    free(out.ptr);
     meta_free(&d.file);
     return rc;
 }

@@ -91,17 +91,14 @@ enum store_rc run_marks_read(const struct store_root *r, struct run_marks *m)
 static enum store_rc write_file(const struct store_root *r, const char *name, uint64_t generation, slice rows)
 {
     char path[DISK_PATH_MAX];
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     buf_u8(&file, VERSION);
     buf_u64(&file, generation);
     buf_slice(&file, rows);
     buf_u64(&file, hash_chained(0, buf_view(&file)));
-    enum store_rc rc = file.failed ? STORE_NO_MEMORY
-                       : !root_path(r, path, ROOT_STAGING "/%s", name)
-                           ? STORE_INVALID
-                           : files_replace(r->disk, path, buf_view(&file));
-    buf_free(&file);
-    return rc;
+    return file.failed                                     ? STORE_NO_MEMORY
+           : !root_path(r, path, ROOT_STAGING "/%s", name) ? STORE_INVALID
+                                                           : files_replace(r->disk, path, buf_view(&file));
 }
 
 static enum store_rc write_mark(const struct store_root *r, const char *name, uint64_t generation, slice rows)
@@ -251,7 +248,7 @@ static const uint8_t *find_row(const struct walk *w, const char *path)
  * so a comparison visits such an account only if its directory has a row. */
 static enum store_rc walk_store(struct walk *w)
 {
-    struct byte_buf accounts = {0};
+    SCOPED_BUF accounts = {0};
     enum store_rc rc = walk_dir(w, "", 0);
     if (rc == STORE_OK && account_dirs_list(w->root, &accounts) == STORE_NO_MEMORY)
         rc = STORE_NO_MEMORY;
@@ -262,7 +259,6 @@ static enum store_rc walk_store(struct walk *w)
         w->visit(w, name, DIRECTORY);
         rc = walk_dir(w, name, 1);
     }
-    buf_free(&accounts);
     return rc;
 }
 

@@ -107,7 +107,7 @@ static enum store_rc write_note(const struct store_root *r, const struct set_asi
                                 const char *dir)
 {
     char path[DISK_PATH_MAX];
-    struct codec_out out = js_out();
+    SCOPED_OUT out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_write(&w, &table, item);
     codec_out_byte(&out, '\n');
@@ -116,17 +116,15 @@ static enum store_rc write_note(const struct store_root *r, const struct set_asi
                                                       : files_make_dirs(r->disk, dir, true);
     if (rc == STORE_OK)
         rc = files_write(r->disk, path, codec_out_slice(&out), dir);
-    free(out.ptr);
     return rc;
 }
 
 static enum store_rc copy_file(const struct store_root *r, const char *from, const char *to)
 {
-    struct byte_buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     enum store_rc rc = files_read(r->disk, from, META_FILE_MAX, &bytes);
     if (rc == STORE_OK)
         rc = files_write_plain(r->disk, to, buf_view(&bytes));
-    buf_free(&bytes);
     return rc;
 }
 
@@ -232,10 +230,9 @@ enum store_rc set_aside_in_place(const struct store_root *r, const char *path, i
                : STORE_INVALID;
 }
 
-static bool note_first_account(void *ctx, slice account, slice name)
+static bool note_first_account(void *ctx, slice account, slice)
 {
     char *first = ctx;
-    (void)name;
     if (first[0] == 0 || slice_cmp(account, slice_str(first)) < 0)
         snprintf(first, JS_NAME_MAX + 1, "%.*s", ROOT_TEXT(account));
     return true;

@@ -196,7 +196,7 @@ static int set_journal_aside(void *ctx, const struct misfits *m, uint64_t bytes,
 
 static void warn_of_put_back(const struct store_run *s, const struct asset_name *a, const char *id)
 {
-    struct codec_out command = js_out();
+    SCOPED_OUT command = js_out();
     owner_put_command(&command, s->root, "restore");
     owner_put_word(&command, slice_str(id));
     warn(s,
@@ -205,7 +205,6 @@ static void warn_of_put_back(const struct store_run *s, const struct asset_name 
          a->consumer.len > 0 ? "consumer" : "stream", ROOT_TEXT(a->account), ROOT_TEXT(a->stream),
          a->consumer.len > 0 ? " > " : "", ROOT_TEXT(a->consumer),
          ROOT_TEXT(codec_out_ok(&command) ? codec_out_slice(&command) : slice_str(id)));
-    free(command.ptr);
 }
 
 /* Sets aside a directory that the journal deletes but that was copied back. It must not be served, because a

@@ -65,7 +65,7 @@ void catchup_fetch_end(struct catchup_fetch *f)
 
 static void send_request(struct catchup_fetch *f, slice sync, int64_t now)
 {
-    struct byte_buf body = {0};
+    SCOPED_BUF body = {0};
     const struct catchup_request r = {.peer = slice_make(f->peer, CATCHUP_NAME),
                                       .first = stream_last_seq(f) + 1,
                                       .last = f->last,
@@ -80,7 +80,6 @@ static void send_request(struct catchup_fetch *f, slice sync, int64_t now)
     }
     f->asked = true;
     f->link->send(f->link->ctx, sync, slice_str(f->inbox), buf_view(&body));
-    buf_free(&body);
     /* The first request is repeated sooner: a new leader may not have subscribed yet. */
     f->at = now + (f->tries == 0 ? RETRY_DELAY : f->tries % TRIES == 0 ? LONG_RETRY_DELAY : FIRST_WAIT);
 }

@@ -162,12 +162,11 @@ static slice encode(struct consumer_group *g, struct byte_buf *b, int64_t now)
  * cannot learn its position otherwise. */
 static void propose_initial_state(struct consumer_group *g, int64_t now)
 {
-    struct byte_buf b = {0};
+    SCOPED_BUF b = {0};
     const struct raft_entry e = {RAFT_SNAPSHOT, encode(g, &b, now)};
     if (e.data.len > 0)
         /* A failure means that another replica leads. */
         (void)g->sink.propose(g->sink.ctx, g->lead.term, &e, 1);
-    buf_free(&b);
 }
 
 static bool has_unsent_to_report(const struct consumer_group *g)
@@ -217,10 +216,9 @@ static void take_lead(struct consumer_group *g, int64_t now)
 
 static void save(struct consumer_group *g, bool force, int64_t now)
 {
-    struct byte_buf b = {0};
+    SCOPED_BUF b = {0};
     slice state = encode(g, &b, now);
     enum raft_rc rc = b.failed ? RAFT_NO_MEMORY : g->sink.snapshot(g->sink.ctx, state, force);
-    buf_free(&b);
     g->saved_at = now;
     g->save_at = now + (rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT ? STATE_EVERY : STATE_APART);
     g->has_state |= rc == RAFT_OK;

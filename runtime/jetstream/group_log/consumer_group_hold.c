@@ -387,10 +387,8 @@ static void on_advise(void *ctx, slice subject, slice json)
 }
 
 /* Does nothing, because each replica reports a settled message when it applies the committed entry. */
-static void on_settled(void *ctx, uint64_t seq)
+static void on_settled(void *, uint64_t)
 {
-    (void)ctx;
-    (void)seq;
 }
 
 static void on_wake(void *ctx, int64_t at)

@@ -4,6 +4,7 @@
 #include "store/backup_json.h"
 
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -92,14 +93,13 @@ bool consumer_state_put_json(struct codec_json_writer *w, const struct consumer_
         codec_json_put_uint(w, "midge_skipped_through", s->skipped_through);
     if (s->filters != 0)
         codec_json_put_uint(w, "midge_filters", s->filters);
-    struct byte_buf remarks = {0};
+    SCOPED_BUF remarks = {0};
     backup_put_remarks(&remarks, "", &s->remarks);
     if (remarks.len > 0 && !remarks.failed) {
         codec_json_key(w, SLICE_LIT("midge_remarks"));
         codec_json_raw(w, buf_view(&remarks));
     }
     ok = ok && !remarks.failed;
-    buf_free(&remarks);
     codec_json_object_end(w);
     return ok;
 }
@@ -127,8 +127,7 @@ static bool read_key(const struct codec_json_token *key, uint64_t *seq)
     *seq = 0;
     for (size_t i = 1; i + 1 < key->text.len; i++) {
         uint8_t digit = (uint8_t)(key->text.ptr[i] - '0');
-        if (digit > 9 || __builtin_mul_overflow(*seq, (uint64_t)10, seq) ||
-            __builtin_add_overflow(*seq, (uint64_t)digit, seq))
+        if (digit > 9 || ckd_mul(seq, *seq, (uint64_t)10) || ckd_add(seq, *seq, (uint64_t)digit))
             return false;
     }
     return *seq != 0;

@@ -145,7 +145,7 @@ struct entry_scratch {
 };
 void entry_scratch_free(struct entry_scratch *);
 
-enum entry_rc {
+enum [[nodiscard]] entry_rc {
     ENTRY_OK,
     ENTRY_BAD,     /* malformed */
     ENTRY_UNKNOWN, /* an unknown operation, or one of the meta group */

@@ -1,15 +1,13 @@
 #include "jetstream/group_log/consumer_group_private.h"
 #include "jetstream/group_log/offline.h"
 
-static void ignore_wake(void *ctx)
+static void ignore_wake(void *)
 {
-    (void)ctx;
 }
 
 /* The failure is ignored here, because feed_consumer checks the group's `stopped`. */
-static void ignore_trouble(void *ctx, const char *why)
+static void ignore_trouble(void *, const char *)
 {
-    (void)ctx, (void)why;
 }
 
 static enum store_rc feed_consumer(struct consumer_group *g, struct raft_log_reader *log)

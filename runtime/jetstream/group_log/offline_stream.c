@@ -9,64 +9,52 @@
 
 /* ---- the engines' callbacks ---- */
 
-static void ignore_wake(void *ctx)
+static void ignore_wake(void *)
 {
-    (void)ctx;
 }
 
-static void ignore_number(void *ctx, int64_t number)
+static void ignore_number(void *, int64_t)
 {
-    (void)ctx, (void)number;
 }
 
-static void ignore_pause(void *ctx, bool on)
+static void ignore_pause(void *, bool)
 {
-    (void)ctx, (void)on;
 }
 
-static void ignore_message(void *ctx, const struct stream_message *m)
+static void ignore_message(void *, const struct stream_message *)
 {
-    (void)ctx, (void)m;
 }
 
-static void ignore_batch(void *ctx, slice batch, const char *reason)
+static void ignore_batch(void *, slice, const char *)
 {
-    (void)ctx, (void)batch, (void)reason;
 }
 
-static void ignore_line(void *ctx, int level, const char *line)
+static void ignore_line(void *, int, const char *)
 {
-    (void)ctx, (void)level, (void)line;
 }
 
-static void ignore_progress(void *ctx, uint64_t processed, uint64_t applied)
+static void ignore_progress(void *, uint64_t, uint64_t)
 {
-    (void)ctx, (void)processed, (void)applied;
 }
 
 /* The failure is ignored here, because `drain` checks the group's `stopped`. */
-static void ignore_trouble(void *ctx, enum stream_group_trouble trouble, const char *why)
+static void ignore_trouble(void *, enum stream_group_trouble, const char *)
 {
-    (void)ctx, (void)trouble, (void)why;
 }
 
-static bool has_room(void *ctx, bool replaces)
+static bool has_room(void *, bool)
 {
-    (void)replaces;
-    (void)ctx;
     return true;
 }
 
-static enum js_error reserve(void *ctx, int64_t bytes)
+static enum js_error reserve(void *, int64_t)
 {
-    (void)ctx, (void)bytes;
     return JS_OK;
 }
 
 /* Only a leader needs the times of schedules. */
-static bool find_no_zone(void *ctx, slice name, struct schedule_zone *zone)
+static bool find_no_zone(void *, slice, struct schedule_zone *)
 {
-    (void)ctx, (void)name, (void)zone;
     return false;
 }
 

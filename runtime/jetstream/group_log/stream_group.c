@@ -288,11 +288,10 @@ static bool message_fits_log(const struct stream_message *m, struct js_failure *
 {
     static const uint8_t id[512];
     char text[ENTRY_WHY_MAX];
-    struct byte_buf b = {0};
+    SCOPED_BUF b = {0};
     const struct entry_message e = {.subject = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data};
     entry_put_message(&b, &e, &(struct entry_batch){.id = slice_make(id, sizeof id)}, false);
     bool fits = b.failed || entry_fits(buf_view(&b), text); /* The proposal reports a failed allocation. */
-    buf_free(&b);
     return fits || js_fail_text(why, JS_ERR_STREAM_STORE_FAILED, "message %s", text);
 }
 

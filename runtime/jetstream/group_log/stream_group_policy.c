@@ -136,7 +136,7 @@ static bool has_changes(const struct stream_group *g, const struct stream_policy
 
 static bool propose(struct stream_group *g, int64_t now)
 {
-    struct byte_buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     int64_t wall = stream_may_expire(g->stream) ? stream_wall(g->stream, now) : 0;
     buf_u8(&bytes, VERSION);
     put_record(&bytes, g->lead.term, g->policy.proposed_index, &g->policy.proposed);
@@ -149,7 +149,6 @@ static bool propose(struct stream_group *g, int64_t now)
     /* An entry that only advances the time for an expiry repeats the current policy, and needs no fsync. */
     g->out.must_sync |=
         done && (g->policy.term != g->lead.term || g->policy.meta_index != g->policy.proposed_index);
-    buf_free(&bytes);
     return done;
 }
 

@@ -44,7 +44,7 @@ static void put_source(void *ctx, slice name, uint64_t seq, slice identity)
 
 static void put_extension(const struct stream_group *g, struct told *t)
 {
-    struct byte_buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     buf_u8(&bytes, EXTENSION_VERSION);
     group_policy_write(g, &bytes);
     stream_history_write(g->stream, &bytes);
@@ -58,17 +58,15 @@ static void put_extension(const struct stream_group *g, struct told *t)
         put_source(t, LAST_TIME, 0, buf_view(&bytes));
     }
     t->list.failed |= bytes.failed;
-    buf_free(&bytes);
 }
 
 static void put_manifest(const struct stream_group *g, struct told *t)
 {
-    struct byte_buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     stream_tier_encode(g->stream, &bytes);
     t->list.failed |= bytes.failed;
     if (bytes.len > 0 || bytes.failed)
         put_source(t, MANIFEST, 1, buf_view(&bytes));
-    buf_free(&bytes);
 }
 
 /* Inserts the list of sources into an encoded state of version 1, which makes it version 2. Replaces
@@ -148,10 +146,9 @@ struct lookup {
     slice name, identity;
 };
 
-static void match_name(void *ctx, slice name, uint64_t seq, slice identity)
+static void match_name(void *ctx, slice name, uint64_t, slice identity)
 {
     struct lookup *l = ctx;
-    (void)seq;
     if (slice_eq(name, l->name))
         l->identity = identity;
 }

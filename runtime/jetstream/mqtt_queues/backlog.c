@@ -1,6 +1,7 @@
 /* The messages of a queue: how they are found in the stream, sent and released. */
 #include "jetstream/mqtt_queues/queues_private.h"
 
+#include "base/array.h"
 #include "codec/sink.h"
 #include <assert.h>
 #include <midge/headers.h>
@@ -422,11 +423,9 @@ bool queue_count_unexpired(struct queues *t, const struct queue *q, uint64_t *co
     for (uint32_t i = 0; i < q->listed; i++)
         *count += !queue_item_has_expired(t, q, queue_item_at(q, i));
     slice subjects[STORE_FILTERS_MAX];
-    struct byte_buf text = {0};
+    SCOPED_BUF text = {0};
     const struct store_filter filter = {.subjects = subjects, .count = cover_filters(q, subjects, &text)};
-    const bool is_complete = q->rest == 0 || add_unexpired(t, q, filter, q->rest_from, q->newest, count);
-    buf_free(&text);
-    return is_complete;
+    return q->rest == 0 || add_unexpired(t, q, filter, q->rest_from, q->newest, count);
 }
 
 bool queues_count_unexpired_for(struct queues *t, const struct holder_consumer *c, uint64_t *count)
@@ -486,7 +485,7 @@ static bool deliver(struct queues *t, const struct queue *q, const struct store_
     struct codec_out reply = codec_out_on(room, sizeof room);
     codec_out_put(&reply, SLICE_LIT("$JS.ACK." QUEUES_STREAM "."));
     codec_out_put(&reply, q->item.key);
-    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+    for (size_t i = 0; i < countof(numbers); i++) {
         codec_out_byte(&reply, '.');
         codec_out_put(&reply, sink_digits(digits, numbers[i]));
     }

@@ -102,7 +102,7 @@ void queues_remove_obsolete(struct queues *t)
 static void load_entry(struct queues *t, slice name, uint64_t seq, slice data)
 {
     struct queue_spec spec;
-    struct byte_buf rules = {0};
+    SCOPED_BUF rules = {0};
     struct queue *q = queue_slot(t, name);
     queue_clear(t, q);
     if (data.len > 0 && !(queue_spec_read(data, &spec) && queue_spec_take_long_rules(&spec, &rules)) &&
@@ -120,7 +120,6 @@ static void load_entry(struct queues *t, slice name, uint64_t seq, slice data)
     }
     if (rules.failed)
         t->state = QUEUES_STALE;
-    buf_free(&rules);
     set_entry_size(t, q, data.len);
     q->written = seq;
     queue_entry_stored(t, q, seq);

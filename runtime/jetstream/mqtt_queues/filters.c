@@ -72,9 +72,8 @@ static uint64_t pinned_by(const struct queue_filter *f)
     return seq;
 }
 
-static bool is_no_pin(void *unused, void *filter)
+static bool is_no_pin(void *, void *filter)
 {
-    (void)unused;
     return pinned_by(filter) == 0;
 }
 

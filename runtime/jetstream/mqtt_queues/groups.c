@@ -72,7 +72,7 @@ void queues_find_groups(struct queues *t)
  * messages. Otherwise removes the queue's filter. */
 static void set_counting(struct queues *t, struct queue *q, const struct holder_consumer *c, bool counts)
 {
-    struct byte_buf b = {0};
+    SCOPED_BUF b = {0};
     slice subject = slice_from(c->filter, sizeof QUEUES_TOPICS - 1);
     uint64_t position = c->delivered > q->group->dropped_through ? c->delivered : q->group->dropped_through;
     q->behind_at = t->now;
@@ -85,7 +85,6 @@ static void set_counting(struct queues *t, struct queue *q, const struct holder_
                         &(struct queue_spec){.label = slice_first(subject, QUEUE_LABEL_MAX),
                                              .filters = slice_first(buf_view(&b), counts ? b.len : 0),
                                              .filter_count = counts});
-    buf_free(&b);
 }
 
 /* Updates a group's queue with its consumer's progress. Acks can remove messages from the stream that the

@@ -13,11 +13,10 @@ struct publisher {
     bool is_active; /* The publisher has written since the last sweep. */
 };
 
-static bool keep_active(void *ctx, struct table_link *link)
+static bool keep_active(void *, struct table_link *link)
 {
     struct publisher *p = CONTAINER_OF(link, struct publisher, link);
     bool keeps = p->is_active;
-    (void)ctx;
     p->is_active = false;
     if (!keeps)
         free(p);

@@ -40,14 +40,12 @@ static bool store(struct queues *t, const struct stream_publish *publish, bool c
 static bool store_for_this_domain(struct queues *t, const struct stream_publish *publish)
 {
     struct stream_publish marked = *publish;
-    struct byte_buf hdr = {0};
+    SCOPED_BUF hdr = {0};
     buf_slice(&hdr, SLICE_LIT(MQTT_SYNCED_HEAD));
     buf_slice(&hdr, slice_from(publish->message.hdr, sizeof "NATS/1.0\r\n" - 1));
     if (!hdr.failed && publish->message.hdr.len > 0)
         marked.message.hdr = buf_view(&hdr);
-    const bool taken = store(t, &marked, false);
-    buf_free(&hdr);
-    return taken;
+    return store(t, &marked, false);
 }
 
 bool queues_publish(struct queues *t, const struct stream_publish *publish, int64_t now)

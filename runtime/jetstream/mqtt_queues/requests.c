@@ -95,14 +95,13 @@ void queues_refuse(struct queues *t, slice to, unsigned code, const char *why)
  * the write once more. */
 void queues_confirm_repeat(struct queues *t, slice to)
 {
-    struct byte_buf b = {0};
+    SCOPED_BUF b = {0};
     buf_slice(&b, SLICE_LIT("{\"stream\":\"" QUEUES_STREAM "\",\"domain\":\""));
     buf_slice(&b, t->domain);
     put_number(&b, "\",\"duplicate\":true,\"seq\":", stream_last_proposed(t->stream));
     buf_u8(&b, '}');
     if (!b.failed)
         reply_later(t, &t->term.replies, &(struct queue_reply){.to = to, .data = buf_view(&b)});
-    buf_free(&b);
 }
 
 void queues_send_replies(struct queues *t, struct queue_replies *list, uint64_t through, int64_t until)
@@ -242,7 +241,7 @@ static void answer_open(struct queues *t, const struct queue *q, const struct qu
 {
     struct byte_reader r = byte_reader_of(spec->filters);
     struct queue_filter_spec f;
-    struct byte_buf b = {0};
+    SCOPED_BUF b = {0};
     put_number(&b, "{\"success\":true,\"ticket\":", q->reader.ticket);
     put_number(&b, ",\"link\":", q->reader.link != NULL ? q->reader.link->id : 0);
     put_number(&b, ",\"newest\":", queue_messages(q) > 0 ? q->newest : 0);
@@ -262,7 +261,6 @@ static void answer_open(struct queues *t, const struct queue *q, const struct qu
         send_reply(t, &reply);
     else
         reply_later(t, &t->term.replies, &reply);
-    buf_free(&b);
 }
 
 static void open_queue(struct queues *t, const struct queue_spec *spec, slice to, bool creates)
@@ -296,11 +294,10 @@ static void open_queue(struct queues *t, const struct queue_spec *spec, slice to
 static void on_open(struct queues *t, const struct stream_message *m)
 {
     struct queue_spec spec;
-    struct byte_buf rules = {0};
+    SCOPED_BUF rules = {0};
     if (m->data.len == 0 || !queue_spec_read(m->data, &spec) || !queue_spec_take_long_rules(&spec, &rules)) {
         refuse(t, m->reply, rules.failed ? QUEUE_UNAVAILABLE : QUEUE_BAD_REQUEST,
                rules.failed ? "out of memory" : "bad request", 0);
-        buf_free(&rules);
         return;
     }
     const struct queue *q = queue_find(t, spec.name);
@@ -313,7 +310,6 @@ static void on_open(struct queues *t, const struct stream_message *m)
         refuse(t, m->reply, QUEUE_MISSING, "queue not found", 0);
     else
         open_queue(t, &spec, m->reply, creates);
-    buf_free(&rules);
 }
 
 /* An `open` whose parts are arriving. */
@@ -618,7 +614,7 @@ bool queues_request(struct queues *t, const struct stream_message *m, int64_t no
     if (t->state != QUEUES_SERVING)
         return false;
     t->now = now;
-    for (size_t i = 0; m->subject.len > sizeof t->address && i < sizeof verbs / sizeof verbs[0]; i++) {
+    for (size_t i = 0; m->subject.len > sizeof t->address && i < countof(verbs); i++) {
         if (slice_eq_str(slice_from(m->subject, sizeof t->address), verbs[i].name)) {
             verbs[i].serve(t, m);
             return true;

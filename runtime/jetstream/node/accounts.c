@@ -99,9 +99,8 @@ static enum delivery_verdict on_request(struct delivery_service *ingress, struct
 
 /* Allows deliveries in runs (batches). Direct gets match the API's subscription too, which must not prevent
  * their batching. The API's own requests are never batched, because they are screened (api/screen.h). */
-static bool allows_runs(struct delivery_service *ingress)
+static bool allows_runs(struct delivery_service *)
 {
-    (void)ingress;
     return true;
 }
 

@@ -117,11 +117,10 @@ static void api_log(void *ctx, int level, const char *line)
 }
 
 /* [API loop] */
-static void run_start(struct net_task *task, struct net_loop *l)
+static void run_start(struct net_task *task, struct net_loop *)
 {
     struct js_node *n = CONTAINER_OF(task, struct js_node, start);
     char err[JS_NODE_ERROR_MAX] = "out of memory";
-    (void)l;
     js_start_begin(n);
     if (!js_accounts_apply_config(n) || (n->cluster != NULL && !js_clustered_start(n, err))) {
         n->off = true;
@@ -422,11 +421,10 @@ struct limit_task {
     struct js_node_limits limits;
 };
 
-static void run_limit(struct net_task *task, struct net_loop *l)
+static void run_limit(struct net_task *task, struct net_loop *)
 {
     const struct limit_task *t = (const struct limit_task *)task;
     struct js_node *n = t->node;
-    (void)l;
     n->off = !t->limits.on;
     atomic_store(&n->max_memory, t->limits.max_memory);
     atomic_store(&n->max_storage, t->limits.max_storage);

@@ -204,12 +204,11 @@ static void put_unmatched(void *ctx, slice subject, uint64_t jobs)
 
 static void check_jobs(const struct hosted_stream *h, struct finding about, const struct finding_sink *sink)
 {
-    struct codec_out unmatched = js_out();
+    SCOPED_OUT unmatched = js_out();
     if (hosted_stream_leads(h) && hosted_stream_is_ready(h))
         stream_each_unmatched(h->engine, put_unmatched, &unmatched);
     if (unmatched.len > 0 && codec_out_ok(&unmatched))
         problem_report(sink, PROBLEM_JOBS_UNMATCHED, about, "%.*s", LOG_SLICE(codec_out_slice(&unmatched)));
-    free(unmatched.ptr);
     const struct overdue_jobs jobs = stream_overdue_jobs(h->engine);
     if (jobs.count > 0 && js_shard_wall(h->shard) - jobs.since >= OVERDUE_REPORT_NS)
         problem_report(sink, PROBLEM_JOBS_OVERDUE, about, "%llu, of which the first is message %llu",

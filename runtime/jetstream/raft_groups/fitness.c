@@ -170,7 +170,7 @@ static bool is_empty(const struct js_report *r)
 static void publish(struct js_cluster *c, const struct js_report *r)
 {
     struct js_wire *w = &c->wires[c->api_loop->index];
-    struct byte_buf b = {0};
+    SCOPED_BUF b = {0};
     buf_bytes(&b, &c->self, sizeof c->self);
     buf_u8(&b, r->flags);
     buf_bytes(&b, &r->turn, sizeof r->turn);
@@ -182,7 +182,6 @@ static void publish(struct js_cluster *c, const struct js_report *r)
         buf_u64(&b, r->lags[i]);
     if (!b.failed)
         js_wire_publish(w, w->account, SLICE_LIT(JS_FITNESS_SUBJECT), SLICE_EMPTY, buf_view(&b));
-    buf_free(&b);
 }
 
 static raft_id take_id(struct byte_reader *in)
@@ -293,9 +292,8 @@ static void expire_reports(struct js_cluster *c)
     }
 }
 
-static void on_reviewed(void *ctx)
+static void on_reviewed(void *)
 {
-    (void)ctx;
 }
 
 void js_fitness_review(struct js_cluster *c)

@@ -264,7 +264,7 @@ void js_group_put(const struct js_cluster *c, const struct raft_group *g, struct
     const struct account *carries = js_wire_account(&c->wires[raft_group_loop(g)], g);
     codec_json_put_bool(w, "system_account", carries == c->wires[c->api_loop->index].account);
     codec_json_put_string(w, "traffic_account", carries->name);
-    for (size_t i = 0; i < sizeof queues / sizeof queues[0]; i++)
+    for (size_t i = 0; i < countof(queues); i++)
         /* midge has no such queues, because it handles each message at once. */
         codec_json_put_uint(w, queues[i], 0);
     put_log(w, raft_group_node(g), &s);

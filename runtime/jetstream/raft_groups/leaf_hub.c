@@ -35,7 +35,7 @@ static enum hub read_peers(const struct js_cluster *c)
 {
     const struct account *system = accounts_system(accounts_now(c->options.accounts));
     char path[DISK_PATH_MAX];
-    struct byte_buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     struct codec_raft_event e;
     enum hub found = UNHEARD;
     int n = system == NULL ? -1
@@ -47,7 +47,6 @@ static enum hub read_peers(const struct js_cluster *c)
             codec_raft_decode(CODEC_RAFT_PEER_STATE, buf_view(&bytes), &e) && e.peer_state.extension == JOINED
                 ? JOINED
                 : APART;
-    buf_free(&bytes);
     return found;
 }
 
@@ -77,10 +76,9 @@ bool js_hub_leads(const struct js_cluster *c)
     return atomic_load(&c->hub.known) != APART;
 }
 
-static void on_hub_separate(struct net_task *task, struct net_loop *l)
+static void on_hub_separate(struct net_task *task, struct net_loop *)
 {
     struct js_cluster *c = CONTAINER_OF(task, struct js_cluster, hub.free);
-    (void)l;
     js_hub_save(c);
     if (c->meta.group == NULL)
         return; /* The meta group will be opened with the right to campaign. */
@@ -95,9 +93,8 @@ void js_hub_save(struct js_cluster *c)
         write_hub_state(c, (enum hub)atomic_load(&c->hub.known));
 }
 
-static void run_joined(struct net_task *task, struct net_loop *l)
+static void run_joined(struct net_task *task, struct net_loop *)
 {
-    (void)l;
     js_hub_save(CONTAINER_OF(task, struct js_cluster, hub.joined));
 }
 

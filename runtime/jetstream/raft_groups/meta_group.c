@@ -108,10 +108,9 @@ static void report_leader(struct js_cluster *c)
     m->size_checked = c->api_loop->now;
 }
 
-static void run_leader_task(struct net_task *task, struct net_loop *l)
+static void run_leader_task(struct net_task *task, struct net_loop *)
 {
     struct js_cluster *c = CONTAINER_OF(task, struct js_cluster, meta.leader_task);
-    (void)l;
     c->meta.leader_task_posted = false;
     if (c->meta.group != NULL)
         report_leader(c);
@@ -387,7 +386,7 @@ static void put_pending_fields(const struct js_cluster *c, const struct raft_sta
                                struct codec_json_writer *w)
 {
     static const char *const none[] = {"pending", "pending_requests", "pending_infos"};
-    for (size_t i = 0; i < sizeof none / sizeof none[0]; i++)
+    for (size_t i = 0; i < countof(none); i++)
         codec_json_put_uint(w, none[i], 0);
     codec_json_key(w, SLICE_LIT("snapshot"));
     codec_json_object(w);

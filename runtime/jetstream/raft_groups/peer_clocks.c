@@ -174,9 +174,8 @@ static int64_t compare(struct js_cluster *c, int64_t own, size_t *count)
     return median;
 }
 
-static void notified(void *ctx)
+static void notified(void *)
 {
-    (void)ctx;
 }
 
 /* When the time becomes known, the handover waits for the next check, so that the publishes that have waited

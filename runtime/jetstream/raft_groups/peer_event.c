@@ -36,11 +36,13 @@ static const struct codec_json_field api_rows[] = {ROW(struct event_api, level, 
 static const struct codec_json_table api_table =
     CODEC_JSON_TABLE("server.JetStreamAPIStats", struct event_api, api_rows);
 
-#define INSIDE(T, member, key, tab)                                                              \
-    {                                                                                            \
-        .name = (key), .name_len = sizeof(key) - 1, .table = (tab), .type = CODEC_JSON_T_OBJECT, \
-        .offset = (uint32_t)offsetof(T, member), .size = sizeof(((T *)0)->member)                \
-    }
+#define INSIDE(T, member, key, tab)           \
+    {.name = (key),                           \
+     .name_len = sizeof(key) - 1,             \
+     .table = (tab),                          \
+     .type = CODEC_JSON_T_OBJECT,             \
+     .offset = (uint32_t)offsetof(T, member), \
+     .size = sizeof(((T *)0)->member)}
 
 static const struct codec_json_field use_rows[] = {
     ROW(struct event_usage, memory, "memory", CODEC_JSON_T_UINT),

@@ -330,7 +330,7 @@ static bool erase_facts(const struct sourcing *s, struct handover *h)
  * handover. */
 static void keep_consumer(struct handover *h, const struct upstream *in)
 {
-    struct codec_out own = js_out();
+    SCOPED_OUT own = js_out();
     bool known = upstream_delete_subject(in, in->all->config, in->shares_origin, &own);
     for (struct predecessor *p = h->first; p != NULL; p = p->next) {
         for (size_t i = 0; i < 2; i++) {
@@ -338,7 +338,6 @@ static void keep_consumer(struct handover *h, const struct upstream *in)
                 p->deletes[i].len = 0;
         }
     }
-    free(own.ptr);
 }
 
 void handovers_begin(struct sourcing *s, int64_t now)

@@ -89,7 +89,7 @@ static void put_own_name(slice account, slice domain, const struct stream_config
 bool source_consumer_name(slice account, slice domain, const struct stream_config *config,
                           const struct stream_source *c, bool shares_origin, struct codec_out *out)
 {
-    struct codec_out own = js_out(), id = js_out();
+    SCOPED_OUT own = js_out(), id = js_out();
     bool mirror = c == &config->mirror;
     put_own_name(account, domain, config, &own);
     put_hash(&id, codec_out_ok(&own) ? codec_out_slice(&own) : SLICE_EMPTY);
@@ -103,8 +103,6 @@ bool source_consumer_name(slice account, slice domain, const struct stream_confi
         codec_out_put(out, codec_out_slice(&id));
     else if (ok)
         put_hash(out, codec_out_slice(&id));
-    free(own.ptr);
-    free(id.ptr);
     return ok && codec_out_ok(out);
 }
 
@@ -125,14 +123,13 @@ void sourcing_list_consumers(const struct stream_config *config, slice account, 
             i < config->sources.count ? stream_config_source(config, i) : &config->mirror;
         if (!slice_eq(c->name, origin) || c->has_consumer || (c->has_external && c->external.api.len > 0))
             continue;
-        struct codec_out name = js_out();
+        SCOPED_OUT name = js_out();
         if (source_consumer_name(account, domain, config, c, shares_origin(config, c), &name)) {
             buf_uv(names, name.len);
             buf_slice(names, codec_out_slice(&name));
         } else {
             names->failed = true;
         }
-        free(name.ptr);
     }
 }
 

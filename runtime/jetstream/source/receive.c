@@ -179,7 +179,7 @@ static enum stream_applied store(struct upstream *in, const struct codec_ack_rep
 static const char *limit_of(const struct js_failure *why)
 {
     static const enum store_rc full[] = {STORE_MAX_MSGS, STORE_MAX_BYTES, STORE_MAX_PER_SUBJECT};
-    for (size_t i = 0; i < sizeof full / sizeof full[0]; i++) {
+    for (size_t i = 0; i < countof(full); i++) {
         if (strcmp(why->text, store_rc_text(full[i])) == 0)
             return store_rc_text(full[i]);
     }

@@ -48,8 +48,8 @@ static enum fact_kind attachment_kind(const struct upstream *in)
 
 static bool record_attachment(const struct upstream *in)
 {
-    struct byte_buf value = {0};
-    struct codec_out to = js_out();
+    SCOPED_BUF value = {0};
+    SCOPED_OUT to = js_out();
     codec_out_put(&to, superseded_subject(in));
     bool ok = in->config->has_consumer || in->rival.yields || to.len > 0 ||
               upstream_delete_subject(in, in->all->config, in->shares_origin, &to);
@@ -65,8 +65,6 @@ static bool record_attachment(const struct upstream *in)
     buf_slice(&value, in->all->config->name);
     buf_slice(&value, ok ? codec_out_slice(&to) : SLICE_EMPTY);
     ok = ok && !value.failed && record(in, attachment_kind(in), buf_view(&value));
-    buf_free(&value);
-    free(to.ptr);
     return ok;
 }
 

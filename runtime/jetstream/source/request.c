@@ -210,7 +210,7 @@ static void put_headers(const struct upstream *in, struct codec_out *hdr)
 static bool put_request_subject(const struct upstream *in, const char *prefix, slice consumer, slice filter,
                                 struct codec_out *to)
 {
-    struct codec_out plain = js_out();
+    SCOPED_OUT plain = js_out();
     codec_out_put(&plain, slice_str(prefix));
     codec_out_put(&plain, in->config->name);
     if (consumer.len > 0) {
@@ -224,7 +224,6 @@ static bool put_request_subject(const struct upstream *in, const char *prefix, s
     bool ok = codec_out_ok(&plain);
     if (ok)
         source_api_subject(in->config, codec_out_slice(&plain), to);
-    free(plain.ptr);
     return ok && codec_out_ok(to);
 }
 
@@ -243,7 +242,7 @@ static void put_scope(const struct sourcing *s, slice request, slice consumer, s
         codec_subject_token(&rest, &stream);
     hash_name8(text_of(&s->account), hash);
     const slice parts[] = {domain, slice_make(hash, sizeof hash), stream, consumer.len > 0 ? consumer : rest};
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+    for (size_t i = 0; i < countof(parts); i++) {
         codec_out_put(reply, parts[i]);
         codec_out_byte(reply, '.');
     }
@@ -313,7 +312,7 @@ static bool skip_probe(struct upstream *in, int64_t now)
 static void send_request(struct upstream *in, int64_t now)
 {
     const struct sourcing_sink *sink = &in->all->options.sink;
-    struct codec_out reply = js_out(), to = js_out(), hdr = js_out(), body = js_out();
+    SCOPED_OUT reply = js_out(), to = js_out(), hdr = js_out(), body = js_out();
     bool durable = in->config->has_consumer;
     slice filter = SLICE_EMPTY;
     bool ok =
@@ -338,10 +337,6 @@ static void send_request(struct upstream *in, int64_t now)
         in->fails = in->fails < UNREACHABLE_FAILS ? in->fails : UNREACHABLE_FAILS;
         upstream_retry(in, true, now);
     }
-    free(reply.ptr);
-    free(to.ptr);
-    free(hdr.ptr);
-    free(body.ptr);
 }
 
 /* Chooses the deliver subject: $JS.M.<id> for a mirror or $JS.S.<id> for a source, with the external deliver
@@ -410,25 +405,22 @@ void upstream_request_consumer(struct upstream *in, int64_t now)
 bool upstream_delete_subject(const struct upstream *in, const struct stream_config *config,
                              bool shares_origin, struct codec_out *to)
 {
-    struct codec_out name = js_out();
-    bool ok = !in->config->has_consumer && !in->rival.yields &&
-              source_consumer_name(text_of(&in->all->account), text_of(&in->all->domain), config, in->config,
-                                   shares_origin, &name) &&
-              put_request_subject(in, API_DELETE, codec_out_slice(&name), SLICE_EMPTY, to);
-    free(name.ptr);
-    return ok;
+    SCOPED_OUT name = js_out();
+    return !in->config->has_consumer && !in->rival.yields &&
+           source_consumer_name(text_of(&in->all->account), text_of(&in->all->domain), config, in->config,
+                                shares_origin, &name) &&
+           put_request_subject(in, API_DELETE, codec_out_slice(&name), SLICE_EMPTY, to);
 }
 
 void *source_request(const struct sourcing *s, slice subject, uint32_t tag)
 {
     const struct sourcing_sink *sink = &s->options.sink;
-    struct codec_out reply = js_out();
+    SCOPED_OUT reply = js_out();
     put_reply_subject(s, subject, SLICE_EMPTY, &reply);
     void *sub =
         codec_out_ok(&reply) && tag != 0 ? sink->subscribe(sink->ctx, codec_out_slice(&reply), tag) : NULL;
     if (codec_out_ok(&reply))
         sink->send(sink->ctx, &(struct stream_message){.subject = subject, .reply = codec_out_slice(&reply)});
-    free(reply.ptr);
     return sub;
 }
 
@@ -439,10 +431,9 @@ void source_send_delete(const struct sourcing *s, slice subject)
 
 static void remove_consumer(const struct upstream *in, const struct stream_config *config, bool shares_origin)
 {
-    struct codec_out to = js_out();
+    SCOPED_OUT to = js_out();
     if (upstream_delete_subject(in, config, shares_origin, &to))
         source_send_delete(in->all, codec_out_slice(&to));
-    free(to.ptr);
 }
 
 void upstream_remove_consumer(const struct upstream *in, const struct stream_config *config)
@@ -551,12 +542,11 @@ static void lower_level(struct upstream *in, int64_t now)
 /* Schedules the next request, and meanwhile reads the info of the consumer that is in use (rival.c). */
 static void watch_rival(struct upstream *in, int64_t now)
 {
-    struct codec_out to = js_out();
+    SCOPED_OUT to = js_out();
     upstream_retry(in, true, now);
     in->answer_tag = upstream_tag(in);
     if (!in->rival.yields && put_request_subject(in, API_INFO, text_of(&in->consumer), SLICE_EMPTY, &to))
         in->answers = source_request(in->all, text_of(&to), in->answer_tag);
-    free(to.ptr);
 }
 
 static void on_request_refused(struct upstream *in, const struct answer *a, int64_t now)

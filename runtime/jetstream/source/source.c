@@ -221,7 +221,7 @@ static bool same_start(const struct stream_source *a, const struct stream_source
  * sources only the first counts. Returns false on allocation failure. */
 static bool keep_or_add_upstream(struct sourcing *s, const struct stream_source *c, bool mirror, int64_t now)
 {
-    struct codec_out name = js_out();
+    SCOPED_OUT name = js_out();
     if (!mirror)
         source_name(c, &name);
     bool ok = codec_out_ok(&name);
@@ -241,7 +241,6 @@ static bool keep_or_add_upstream(struct sourcing *s, const struct stream_source 
         in->wanted = true;
         in->config = c;
     }
-    free(name.ptr);
     return ok && in != NULL;
 }
 

@@ -43,7 +43,7 @@ bool superseded_set(struct upstream *in, bool shares_origin)
 void superseded_recover(struct upstream *in, const struct attachment *a)
 {
     const struct stream_config *config = in->all->config;
-    struct codec_out own = js_out(), sibling = js_out();
+    SCOPED_OUT own = js_out(), sibling = js_out();
     if (upstream_delete_subject(in, config, in->shares_origin, &own) &&
         upstream_delete_subject(in, config, !in->shares_origin, &sibling) &&
         !slice_eq(a->delete_subject, codec_out_slice(&own)) &&
@@ -57,8 +57,6 @@ void superseded_recover(struct upstream *in, const struct attachment *a)
             warn_of_other_owner(in, a->delete_subject);
         }
     }
-    free(own.ptr);
-    free(sibling.ptr);
 }
 
 static void clear_superseded(struct upstream *in)

@@ -23,6 +23,7 @@
 
 #include <inttypes.h>
 #include <midge/headers.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -261,8 +262,7 @@ bool verify_note_clock(struct upstream *in, int64_t origin_now)
     int64_t margin = upstream_has_other_identity(in)     ? 0
                      : in->all->config->num_replicas > 1 ? CLOCK_MARGIN_REPLICATED
                                                          : CLOCK_MARGIN;
-    if (__builtin_add_overflow(in->last.latest, ahead, &later) ||
-        __builtin_add_overflow(later, margin, &later) || later == in->last.latest)
+    if (ckd_add(&later, in->last.latest, ahead) || ckd_add(&later, later, margin) || later == in->last.latest)
         return false;
     in->last.latest = later;
     return true;

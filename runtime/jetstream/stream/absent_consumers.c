@@ -114,7 +114,7 @@ static bool forget_restored(struct stream *s)
 bool stream_await_assignments(struct stream *s)
 {
     const struct consumer_registry *m = &s->consumer_registry;
-    struct byte_buf names = {0};
+    SCOPED_BUF names = {0};
     bool awaits = s->config.retention != RETENTION_LIMITS && s->config.num_replicas > 1;
     for (size_t i = 0; awaits && i < m->count; i++) {
         slice name = m->list[i]->config->durable_name;
@@ -127,7 +127,6 @@ bool stream_await_assignments(struct stream *s)
     bool ok = !names.failed && forget_restored(s) &&
               ((names.len == 0 && facts_get(&s->facts, FACT_AWAITED, UNASSIGNED) == NULL) ||
                history_set(s, &(struct fact){FACT_AWAITED, UNASSIGNED, buf_view(&names), stream_last(s)}));
-    buf_free(&names);
     history_log_flush(s);
     if (ok && !awaits && s->config.retention == RETENTION_WORKQUEUE)
         retention_sweep(s, 1);
@@ -218,7 +217,7 @@ static void set_volatile(struct stream *s, slice name, const struct byte_buf *va
 
 void absent_note_consumer(struct stream *s, const struct consumer_config *c, bool deleted)
 {
-    struct byte_buf value = {0};
+    SCOPED_BUF value = {0};
     bool is_volatile = !deleted && c->mem_storage && c->durable_name.len > 0 && s->history.store != NULL &&
                        !is_replicated(s) && s->config.retention == RETENTION_INTEREST;
     const slice *filters = c->filter_subjects.count > 0 ? c->filter_subjects.items : &c->filter_subject;
@@ -232,7 +231,6 @@ void absent_note_consumer(struct stream *s, const struct consumer_config *c, boo
     }
     if (is_volatile || facts_get(&s->facts, FACT_VOLATILE, c->durable_name) != NULL)
         set_volatile(s, c->durable_name, &value);
-    buf_free(&value);
 }
 
 void absent_find_lost(struct stream *s)
@@ -250,14 +248,13 @@ void absent_find_lost(struct stream *s)
     for (struct byte_reader r = byte_reader_of(buf_view(names)); !names->failed && reader_left(&r) > 0;) {
         slice name = take_bytes(&r, take_uv(&r));
         const struct fact *f = facts_get(&s->facts, FACT_VOLATILE, name);
-        struct byte_buf value = {0};
+        SCOPED_BUF value = {0};
         if (fact_number(f) == 0) {
             buf_u8(&value, 1);
             buf_bytes(&value, f->value.ptr + 1, f->value.len - 1);
         }
         if (fact_number(f) == 0 || f->as_of < st.first)
             set_volatile(s, name, &value);
-        buf_free(&value);
     }
 }
 

@@ -220,7 +220,7 @@ __attribute__((always_inline)) static inline enum verdict check(struct incoming 
     d->batch = batch;
     /* Unrolled, the rows are constants. The loop took a twelfth of the instructions of a small publish. */
 #pragma GCC unroll 32
-    for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
+    for (size_t i = 0; i < countof(rules); i++) {
         if ((rules[i].when & (path | skipped)) == path && (v = rules[i].check(d)) != VERDICT_PASS)
             break;
     }

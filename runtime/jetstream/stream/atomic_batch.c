@@ -361,12 +361,11 @@ static enum verdict find_or_open(struct incoming *d, uint64_t seq, bool eob, str
  * the last message. */
 static enum verdict commit(struct incoming *d, struct atomic_batch *b, bool eob, slice *reply)
 {
-    struct byte_buf checked = {0};
+    SCOPED_BUF checked = {0};
     (void)charge(d->s, b, -b->charged);
     enum verdict v = admit_all(d->s, b, d->now, reply, d->why, &checked);
     if (v == VERDICT_PASS)
         store_and_republish(d, b, &checked, eob);
-    buf_free(&checked);
     return v;
 }
 

@@ -120,9 +120,8 @@ static enum store_rc take_later_step(struct stream *s, size_t budget)
     return rc;
 }
 
-bool bulk_removal_step(struct stream *s, size_t budget, int64_t now)
+bool bulk_removal_step(struct stream *s, size_t budget, int64_t)
 {
-    (void)now;
     return s->removal != NULL && take_later_step(s, budget) != STORE_AGAIN && s->removal != NULL;
 }
 

@@ -344,9 +344,8 @@ bool registry_stored(struct consumer_registry *m, uint64_t seq, slice subject)
     return n.has_match;
 }
 
-static bool reads_nothing(void *ctx, void *who)
+static bool reads_nothing(void *, void *who)
 {
-    (void)ctx;
     return consumer_is_probe(((const struct stream_consumer *)who)->config);
 }
 
@@ -424,7 +423,7 @@ static bool notify_removed(void *ctx, void *who)
 static void report_removed(struct stream *s, int64_t now)
 {
     struct consumer_registry *m = &s->consumer_registry;
-    struct byte_buf gone = m->gone;
+    SCOPED_BUF gone = m->gone;
     struct byte_reader r = byte_reader_of(buf_view(&gone));
     struct store_state st;
     bool many = m->many_gone, all_evicted = !m->some_requested;
@@ -440,7 +439,6 @@ static void report_removed(struct stream *s, int64_t now)
             filter_index_each(m->filters, s->view.removed_subject, notify_removed, &one);
     }
     s->view.removed_subject = SLICE_EMPTY;
-    buf_free(&gone);
     store_state(s->store, &st);
     s->view.evicted = all_evicted;
     if (many)

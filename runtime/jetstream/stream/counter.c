@@ -17,7 +17,7 @@ static bool has_conflicting_header(const struct headers *h)
                                          HEADER_EXPECTED_LAST_SEQ,
                                          HEADER_EXPECTED_SUBJECT_SEQ,
                                          HEADER_EXPECTED_SUBJECT};
-    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
+    for (size_t i = 0; i < countof(others); i++) {
         if (header_value(h, others[i]).len > 0)
             return true;
     }

@@ -208,11 +208,8 @@ static bool on_multi(void *ctx, const struct store_msg *m, uint64_t remaining)
     return !response_is_full(x->s, x->g);
 }
 
-static bool only_count(void *ctx, const struct store_msg *m, uint64_t remaining)
+static bool only_count(void *, const struct store_msg *, uint64_t)
 {
-    (void)ctx;
-    (void)m;
-    (void)remaining;
     return false;
 }
 
@@ -411,14 +408,13 @@ static void send_error(struct stream *s, struct direct_get *g, enum store_rc rc)
     send_status(s, g, text);
 }
 
-static enum long_step get_step(struct long_task *task, size_t budget, int64_t now)
+static enum long_step get_step(struct long_task *task, size_t budget, int64_t)
 {
     struct direct_get *g = CONTAINER_OF(task, struct direct_get, task);
     enum store_rc rc = stream_read_error(g->stream);
     if (rc == STORE_OK)
         rc = tiering_result(g->stream, advance(g->stream, g, budget));
     enum long_step result = step_result(rc);
-    (void)now;
     if (rc == STORE_UNAVAILABLE)
         send_status(g->stream, g, "500 Tier Unavailable");
     else if (rc != STORE_OK && result == LONG_DONE)

@@ -24,10 +24,9 @@ static bool is_marker(slice hdr)
 
 /* The store's callback for an expired message. With delete markers the store removes nothing itself, so the
  * message is queued and handled after the store call has returned. */
-void on_expired(void *ctx, const struct store_msg *m, enum store_expire_why why, bool last_of_subject)
+void on_expired(void *ctx, const struct store_msg *m, enum store_expire_why, bool last_of_subject)
 {
     struct stream *s = ctx;
-    (void)why;
     if (s->ended)
         return;
     buf_u64(&s->expired, m->seq);
@@ -102,7 +101,7 @@ static bool lacks_room_for_marker(const struct stream *s, slice subject)
 /* Removes the queued expired messages and stores their markers. */
 static void handle_expired(struct stream *s, enum survivors survivors, int64_t now)
 {
-    struct byte_buf expired = s->expired;
+    SCOPED_BUF expired = s->expired;
     struct byte_reader r = byte_reader_of(buf_view(&expired));
     s->expired = (struct byte_buf){0};
     while (reader_left(&r) > 0) {
@@ -120,7 +119,6 @@ static void handle_expired(struct stream *s, enum survivors survivors, int64_t n
         if ((!marker || !store_marker(s, subject, now)) && !removed)
             stream_submit(s, &gone, now);
     }
-    buf_free(&expired);
 }
 
 void expiry_remove_among_spared(struct stream *s, int64_t now)

@@ -3,6 +3,7 @@
 #include "jetstream/stream/stream_private.h"
 
 #include <midge/headers.h>
+#include <stdckdint.h>
 
 #define FLOW_DEFAULT 10 /* Messages between two acks if the publisher gives no valid number. */
 
@@ -23,8 +24,8 @@ static bool read_number(slice text, uint64_t *out)
 {
     *out = 0;
     for (size_t i = 0; i < text.len; i++) {
-        if (text.ptr[i] < '0' || text.ptr[i] > '9' || __builtin_mul_overflow(*out, 10, out) ||
-            __builtin_add_overflow(*out, (uint64_t)(text.ptr[i] - '0'), out))
+        if (text.ptr[i] < '0' || text.ptr[i] > '9' || ckd_mul(out, *out, 10) ||
+            ckd_add(out, *out, (uint64_t)(text.ptr[i] - '0')))
             return false;
     }
     return text.len > 0;

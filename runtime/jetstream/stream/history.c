@@ -349,7 +349,7 @@ bool stream_has_snapshot_ids(const struct stream *s)
 void stream_backup_history(const struct stream *s, struct byte_buf *out)
 {
     char identity[8];
-    struct byte_buf facts = {0}, ids = {0};
+    SCOPED_BUF facts = {0}, ids = {0};
     uint8_t room[UV_MAX_BYTES];
     stream_facts_write(s, &facts);
     absent_write_awaited(s, &facts);
@@ -360,8 +360,6 @@ void stream_backup_history(const struct stream *s, struct byte_buf *out)
         stream_ids_write(s, stream_visible(s), &ids);
     positions_write(s, buf_view(&facts), buf_view(&ids), out);
     out->failed |= facts.failed || ids.failed;
-    buf_free(&facts);
-    buf_free(&ids);
 }
 
 void stream_ancestors_write(const struct stream *s, struct codec_json_writer *w)

@@ -69,7 +69,7 @@ void history_log_retire(struct stream *s)
 
 static bool write_checkpoint(struct stream *s, bool with_ids)
 {
-    struct byte_buf bytes = {0}, ids = {0};
+    SCOPED_BUF bytes = {0}, ids = {0};
     if (with_ids)
         msg_ids_write(&s->ids, UINT64_MAX, &ids);
     s->history.file_after = stream_last(s);
@@ -81,11 +81,7 @@ static bool write_checkpoint(struct stream *s, bool with_ids)
     facts_write_versions(&s->facts, &bytes);
     s->history.has_noted_text |=
         s->facts.index.count > (facts_get(&s->facts, FACT_RUNS, SLICE_EMPTY) != NULL);
-    bool ok =
-        !ids.failed && !bytes.failed && store_notes_start(s->history.store, buf_view(&bytes), !with_ids);
-    buf_free(&ids);
-    buf_free(&bytes);
-    return ok;
+    return !ids.failed && !bytes.failed && store_notes_start(s->history.store, buf_view(&bytes), !with_ids);
 }
 
 static struct byte_buf *begin_note(struct stream *s)

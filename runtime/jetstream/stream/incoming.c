@@ -67,7 +67,7 @@ static bool drop_status(struct incoming *d)
 static bool drop_trace_headers(struct incoming *d)
 {
     static const char *const names[] = {MSG_TRACE_DEST, MSG_TRACE_ONLY, MSG_TRACE_HOP, MSG_TRACE_EXPLAIN};
-    for (size_t i = 0; i < sizeof names / sizeof names[0] && d->hdr.len > 0; i++) {
+    for (size_t i = 0; i < countof(names) && d->hdr.len > 0; i++) {
         struct codec_out *out = other_buffer(d);
         codec_headers_strip(out, d->hdr, slice_str(names[i]));
         if (!use_rewritten_headers(d, out))

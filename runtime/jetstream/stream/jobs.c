@@ -126,13 +126,12 @@ void jobs_begin_pass(struct stream *s, int64_t now)
         stream_wake(s, STREAM_NOW);
 }
 
-bool jobs_pass_step(struct stream *s, size_t budget, int64_t now)
+bool jobs_pass_step(struct stream *s, size_t, int64_t now)
 {
     struct stream_jobs *j = &s->jobs;
     const struct store_limits *limits = &s->policy.current.limits;
     struct store_msg m[PASS_STEP];
     size_t count = 0, at = 0;
-    (void)budget;
     if (j->pass_at == 0 || !may_pass(s) || !stream_may_expire(s)) {
         j->pass_at = 0;
         return false;

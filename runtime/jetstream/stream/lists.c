@@ -93,10 +93,9 @@ static void fail(stream_listed_fn done, void *ctx, enum store_rc rc, bool of_del
     done(ctx, &why, NULL);
 }
 
-static enum long_step listing_step(struct long_task *task, size_t budget, int64_t now)
+static enum long_step listing_step(struct long_task *task, size_t budget, int64_t)
 {
     struct listing *l = CONTAINER_OF(task, struct listing, task);
-    (void)now;
     l->budget = budget;
     const size_t before = l->subjects.text.len + l->deleted.text.len;
     enum store_rc rc = l->subjects.complete ? STORE_OK : tiering_result(l->stream, list_subjects(l));

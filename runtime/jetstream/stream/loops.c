@@ -63,7 +63,7 @@ static void mark_of(const struct stream *s, slice subject, char mark[MARK_LEN + 
     const slice parts[] = {codec_out_slice(&s->domain), codec_out_slice(&s->account), s->config.name,
                            subject};
     uint64_t hash = (uint64_t)s->options.created;
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
+    for (size_t i = 0; i < countof(parts); i++)
         hash = hash_bytes(parts[i], hash);
     snprintf(mark, MARK_LEN + 1, "%08" PRIx32, (uint32_t)hash);
 }

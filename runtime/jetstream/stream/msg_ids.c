@@ -5,6 +5,7 @@
 #include "store/format/hash.h"
 
 #include <assert.h>
+#include <stdckdint.h>
 
 struct msg_id {
     uint64_t hash;
@@ -250,7 +251,7 @@ void msg_ids_expire(struct msg_ids *t, int64_t now, int64_t window, size_t max, 
     if (t->old.cap == 0 && t->ring.cap >= 4 * RING_MIN && t->ring.used < t->ring.cap / 8)
         (void)start_resize(t, t->ring.cap / 4); /* On allocation failure the ring keeps its size. */
     move_from_old_ring(t, max);
-    if (used(t) == 0 || __builtin_add_overflow(nth_entry(t, 0)->ts, window, due))
+    if (used(t) == 0 || ckd_add(due, nth_entry(t, 0)->ts, window))
         *due = INT64_MIN; /* no id will expire */
 }
 

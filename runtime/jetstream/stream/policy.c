@@ -166,9 +166,8 @@ static bool continue_change(struct stream *s, size_t budget)
     return false;
 }
 
-bool policy_change_step(struct stream *s, size_t budget, int64_t now)
+bool policy_change_step(struct stream *s, size_t budget, int64_t)
 {
-    (void)now;
     return continue_change(s, budget / REMOVAL_COST);
 }
 

@@ -233,7 +233,7 @@ void stream_each_source(const struct stream *s, void *ctx,
  * copied. The stamp 0 makes a reader search the messages. */
 void positions_write(const struct stream *s, slice backup_facts, slice backup_ids, struct byte_buf *out)
 {
-    struct byte_buf list = {0};
+    SCOPED_BUF list = {0};
     bool backup = backup_facts.len > 0;
     uint64_t count = (uint64_t)backup + (backup_ids.len > 0),
              last = backup ? stream_last(s) : s->history.settled;
@@ -252,5 +252,4 @@ void positions_write(const struct stream *s, slice backup_facts, slice backup_id
     side_put_head(out, count, stream_knows_positions(s) ? last + 1 : 0);
     buf_slice(out, buf_view(&list));
     out->failed |= list.failed;
-    buf_free(&list);
 }

@@ -327,16 +327,14 @@ static bool strip_and_route(struct stream *s, const struct stream_publish *p, in
     if (p->message.hdr.len == 0)
         return route_publish(s, p, now);
     struct stream_publish copy = *p;
-    struct codec_out hdr = js_out();
+    SCOPED_OUT hdr = js_out();
     if (republished_strip(&s->config, &p->message, &hdr)) {
         if (codec_out_ok(&hdr))
             copy.message.hdr = codec_out_slice(&hdr);
         else
             stream_log(s, 3, "Out of memory: a republished message may be refused");
     }
-    bool taken = route_publish(s, &copy, now);
-    free(hdr.ptr);
-    return taken;
+    return route_publish(s, &copy, now);
 }
 
 bool stream_publish(struct stream *s, const struct stream_publish *p, int64_t now)

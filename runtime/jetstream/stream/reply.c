@@ -103,7 +103,7 @@ void reply_to_get(struct stream *s, const struct stream_message *m)
 static bool is_conflict(const struct js_failure *f)
 {
     static const enum store_rc limits[] = {STORE_MAX_MSGS, STORE_MAX_BYTES, STORE_MAX_PER_SUBJECT};
-    for (size_t i = 0; f->error == JS_ERR_STREAM_STORE_FAILED && i < sizeof limits / sizeof limits[0]; i++) {
+    for (size_t i = 0; f->error == JS_ERR_STREAM_STORE_FAILED && i < countof(limits); i++) {
         if (strcmp(f->text, store_rc_text(limits[i])) == 0)
             return true;
     }

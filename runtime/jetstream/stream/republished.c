@@ -25,7 +25,7 @@ static size_t find_appended(slice hdr)
 {
     static const char *const names[] = {
         "Nats-Stream:", "Nats-Subject:", "Nats-Sequence:", "Nats-Time-Stamp:", "Nats-Last-Sequence:"};
-    const size_t count = sizeof names / sizeof names[0];
+    const size_t count = countof(names);
     const size_t least = count * strlen(names[0]); /* The first name is the shortest. */
     size_t found = 0;
     for (slice rest = hdr; rest.len >= least; take_through(&rest, '\n')) {

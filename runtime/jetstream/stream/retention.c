@@ -383,7 +383,7 @@ static void sweep_early_acks(struct stream *s)
  * acknowledged (position_counts). */
 static bool settle(struct stream *s)
 {
-    struct byte_buf todo = s->consumer_registry.settled;
+    SCOPED_BUF todo = s->consumer_registry.settled;
     struct byte_reader r = byte_reader_of(buf_view(&todo));
     s->consumer_registry.settled = (struct byte_buf){0};
     bool reading = false;
@@ -402,7 +402,6 @@ static bool settle(struct stream *s)
     }
     while (reader_left(&r) > 0)
         buf_u64(&s->consumer_registry.settled, take_u64(&r));
-    buf_free(&todo);
     return !reading && s->consumer_registry.settled.len > 0;
 }
 

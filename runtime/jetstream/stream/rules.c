@@ -240,7 +240,7 @@ enum verdict rule_expected_last_id(struct incoming *d)
 /* Refuses an invalid rollup value. The error quotes the value with its ASCII letters in lower case. */
 static enum verdict bad_rollup(struct incoming *d, slice value)
 {
-    struct codec_out lower = js_out(), text = js_out();
+    SCOPED_OUT lower = js_out(), text = js_out();
     for (size_t i = 0; i < value.len; i++)
         codec_out_byte(&lower, (char)tolower(value.ptr[i]));
     codec_out_put(&text, SLICE_LIT("rollup value invalid: "));
@@ -248,8 +248,6 @@ static enum verdict bad_rollup(struct incoming *d, slice value)
         codec_quote(&text, codec_out_slice(&lower));
     js_fail_two(d->why, JS_ERR_STREAM_ROLLUP_FAILED, codec_out_ok(&text) ? codec_out_slice(&text) : value,
                 SLICE_EMPTY);
-    free(lower.ptr);
-    free(text.ptr);
     return VERDICT_REFUSED;
 }
 

@@ -4,6 +4,7 @@
 #include "jetstream/config/js_time.h"
 
 #include <midge/duration.h>
+#include <stdckdint.h>
 #include <time.h>
 
 #define DAY       INT64_C(86400)
@@ -156,7 +157,7 @@ static bool next_cron(const struct schedule *p, const struct schedule_zone *z, i
 /* Returns false if the result is after the year 2262, which a timestamp cannot hold. */
 static bool add_interval(int64_t from, int64_t interval, int64_t *due)
 {
-    return !__builtin_add_overflow(rounded(from), interval, due);
+    return !ckd_add(due, rounded(from), interval);
 }
 
 bool schedule_next(const struct schedule *p, const struct schedule_zone *z, int64_t last, int64_t now,

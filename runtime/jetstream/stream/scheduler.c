@@ -532,10 +532,9 @@ static enum store_rc fire(struct stream *s, uint64_t seq, int64_t due, int64_t n
     return STORE_OK;
 }
 
-static void fire_when_fetched(void *ctx, const struct js_failure *failure, uint64_t count)
+static void fire_when_fetched(void *ctx, const struct js_failure *failure, uint64_t)
 {
     struct stream *s = ctx;
-    (void)count;
     if (failure == NULL)
         s->schedule_at = STREAM_NOW;
 }

@@ -22,12 +22,11 @@ static bool propose(void *ctx, slice record)
 
 static void put_config(void *ctx, struct byte_buf *to)
 {
-    struct codec_out out = js_out();
+    SCOPED_OUT out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     stream_config_write(&w, &((struct stream *)ctx)->config);
     to->failed |= !codec_out_ok(&out);
     buf_slice(to, codec_out_slice(&out));
-    free(out.ptr);
 }
 
 /* Writes the facts for a recovery from the tier. The recovered stream is like one that was restored from a

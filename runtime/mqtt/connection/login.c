@@ -197,10 +197,9 @@ static void retry_login(struct mqtt_session *s, mqtt_step *from)
 }
 
 /* A former record that stays would bring the session back after it has ended. */
-static void on_former_record_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_former_record_deleted(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
     char why[MQTT_ERROR_MAX];
-    (void)ctx;
     if (answer->has_error && answer->outcome != MQTT_ABSENT)
         client_log(s->client, LOG_WRN, "Unable to delete the session's record of an earlier domain: %s",
                    mqtt_error_text(&answer->error, why));
@@ -317,10 +316,9 @@ static bool may_take_record(struct mqtt_session *s, struct mqtt_js_response *ans
     return refusal == NULL;
 }
 
-static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_record(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
     char text[2 * MQTT_ERROR_MAX];
-    (void)ctx;
     if (!may_take_record(s, answer))
         return;
     const char *wrong = mqtt_record_read(s, answer->message.data);
@@ -375,11 +373,10 @@ static void claim(struct mqtt_session *s);
 
 /* Another client ID with the same hash holds the claim. If the record names this client, the other login
  * will be refused and release the claim, so this one tries again. */
-static void on_contested_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_contested_record(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
     struct mqtt_lifecycle lifecycle;
     char *owner = mqtt_record_lifecycle(answer, &lifecycle);
-    (void)ctx;
     if (owner != NULL ? strcmp(owner, s->id) != 0 : answer->outcome == MQTT_ABSENT)
         refuse_record(s, MQTT_BAD_CLIENT_ID, MQTT_OTHER_ID);
     else if (owner == NULL || s->tries == 0)
@@ -389,9 +386,8 @@ static void on_contested_record(struct mqtt_session *s, void *ctx, struct mqtt_j
     free(owner);
 }
 
-static void on_record_of_open_session(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_record_of_open_session(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
-    (void)ctx;
     s->may_evict = answer->outcome == MQTT_ABSENT || may_take_record(s, answer);
     if (s->may_evict)
         mqtt_session_then(s, claim);

@@ -35,10 +35,9 @@ struct mqtt_account *mqtt_first_account(struct mqtt_host *h)
     return a;
 }
 
-static void run_waiter(struct net_task *task, struct net_loop *l)
+static void run_waiter(struct net_task *task, struct net_loop *)
 {
     struct mqtt_waiter *w = CONTAINER_OF(task, struct mqtt_waiter, task);
-    (void)l;
     w->fn(w->ctx);
 }
 

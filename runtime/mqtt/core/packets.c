@@ -35,7 +35,7 @@ static size_t connack_properties(const struct client *c, uint8_t *out, size_t si
          {.id = CODEC_MQTT_AUTH_METHOD, .value = CODEC_MQTT_STRING, .text = SLICE_LIT(MQTT_AUTH_METHOD)}},
     };
     size_t n = 0;
-    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
+    for (size_t i = 0; i < countof(all); i++)
         n += all[i].told ? codec_mqtt_property_encode(&all[i].p, out + n, size - n) : 0;
     return n;
 }

@@ -54,7 +54,7 @@ static unsigned traits_of(const char *kind)
                  {"CC", SLOW | HEAVY | NEEDS_STREAM},
                  {"CD", SLOW | HEAVY | LAST_COUNTS | NEEDS_STREAM},
                  {"CR", SLOW | LAST_COUNTS}};
-    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+    for (size_t i = 0; i < countof(kinds); i++) {
         if (memcmp(kinds[i].kind, kind, 2) == 0)
             return kinds[i].traits;
     }

@@ -123,7 +123,7 @@ static enum mqtt_outcome outcome_of(const struct mqtt_js_error *e)
         {10164, MQTT_TRANSIENT, ""}, /* a write to this subject is in flight */
         {10167, MQTT_TRANSIENT, ""}, /* too many requests */
     };
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+    for (size_t i = 0; i < countof(rows); i++) {
         if (rows[i].code == e->err_code &&
             memmem(slice_ptr(e->description), e->description.len, rows[i].text, strlen(rows[i].text)) != NULL)
             return rows[i].outcome;

@@ -286,12 +286,11 @@ static bool is_abandoned(const struct mqtt_capture_lane *l)
     return true;
 }
 
-static void on_tick(void *ctx, const struct mqtt_reply *unused)
+static void on_tick(void *ctx, const struct mqtt_reply *)
 {
     struct mqtt_capture_lane *l = ctx;
     struct capture *x = l->first;
     const int64_t now = l->client->conn.loop->now;
-    (void)unused;
     for (struct capture *y = x; now - l->progress_at >= SILENCE && y != NULL; y = y->next)
         end_trial(y->ack, false);
     if (is_abandoned(l) || !check_after(l, TICK)) {

@@ -96,10 +96,9 @@ struct write {
     struct mqtt_node *node; /* The retained message's node in the index, or NULL. */
 };
 
-static void on_stored(void *ctx, const struct mqtt_message *m, const struct mqtt_js_response *answer)
+static void on_stored(void *ctx, const struct mqtt_message *, const struct mqtt_js_response *answer)
 {
     struct mqtt_ack *a = ctx;
-    (void)m;
     if (answer->outcome != MQTT_DONE)
         mqtt_ack_fail(a, answer);
     else
@@ -160,7 +159,7 @@ static void start_write(const struct mqtt_publisher *s, slice subject, slice hdr
 static void retain(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice subject,
                    struct mqtt_ack *a)
 {
-    struct codec_out hdr = {.grow = delivery_text_grow};
+    SCOPED_OUT hdr = {.grow = delivery_text_grow};
     char flags[16];
     size_t len, topic_len = mqtt_topic_of(subject, NULL);
     char *to = prefixed_subject("$MQTT.rmsgs.", subject, &len);
@@ -195,7 +194,6 @@ static void retain(const struct mqtt_publisher *s, const struct mqtt_publication
         start_write(s, slice_make(to, len), codec_out_slice(&hdr), p, a);
     free(to);
     free(topic);
-    free(hdr.ptr);
 }
 
 /* ---- live subscribers ---- */

@@ -128,14 +128,12 @@ static bool send_request_for_ack(struct mqtt_ack *a, const struct mqtt_request *
 /* Requests the message that is staged on this subject. Returns false after closing the connection. */
 static bool load_staged(struct mqtt_ack *a, slice subject, mqtt_reply_fn *fn)
 {
-    struct codec_out body = {.grow = delivery_text_grow};
+    SCOPED_OUT body = {.grow = delivery_text_grow};
     const struct mqtt_request q = {.kind = "ML",
                                    .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_qos2in"),
                                    .body =
                                        subject.len > 0 ? mqtt_last_msg_body(subject, &body) : SLICE_EMPTY};
-    bool sent = send_request_for_ack(a, &q, fn);
-    free(body.ptr);
-    return sent;
+    return send_request_for_ack(a, &q, fn);
 }
 
 void mqtt_ack_fail(struct mqtt_ack *a, const struct mqtt_js_response *failure)
@@ -353,7 +351,7 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
         mqtt_of(c)->account->stages = true;
     slice where = stage_subject(c, p->packet_id, &to);
     struct mqtt_ack *a = where.len == 0 ? NULL : add_ack(c, CODEC_MQTT_PUBREC, p->packet_id);
-    struct codec_out hdr = {.grow = delivery_text_grow};
+    SCOPED_OUT hdr = {.grow = delivery_text_grow};
     char flags[32];
     snprintf(flags, sizeof flags, "Nmqtt-Pub:2%x\r\n", (p->dup ? 8u : 0u) | 4u | (p->retain ? 1u : 0u));
     codec_out_put(&hdr, SLICE_LIT("NATS/1.0\r\n"));
@@ -370,7 +368,6 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
         a->staging = mqtt_message_new(where, codec_out_slice(&hdr), p->payload, 2);
         write_staged(a);
     }
-    free(hdr.ptr);
     free(to);
 }
 
@@ -449,7 +446,7 @@ static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
     }
     unsigned nibble = flags.len < 2 ? 0 : hex_digit(flags.ptr[1]);
     mqtt_release_id(mqtt_of(a->client)->account, staged, msg_id);
-    struct codec_out lines = {.grow = delivery_text_grow};
+    SCOPED_OUT lines = {.grow = delivery_text_grow};
     slice reply = SLICE_EMPTY;
     mqtt_properties_lines(staged->hdrs, &lines);
     codec_headers_get_unchecked(staged->hdrs, SLICE_LIT("Nmqtt-Reply"), &reply);
@@ -466,7 +463,6 @@ static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
         publish_for_closed(&p, a);
     else
         publish(a->client, &p, a);
-    free(lines.ptr);
 }
 
 /* Without a staged message, a PUBREL on a resumed session repeats one that has succeeded. */
@@ -575,11 +571,10 @@ static void on_mark_loaded(void *ctx, const struct mqtt_reply *r)
 static void on_loaded(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
-    struct codec_out subject = {.grow = delivery_text_grow};
+    SCOPED_OUT subject = {.grow = delivery_text_grow};
     const bool may_have_mark = mqtt_parse_response(r, a->loaded) && a->loaded->has_message && !a->staged_here;
     if (!may_have_mark || !load_staged(a, mqtt_mark_subject(&a->loaded->message, &subject), on_mark_loaded))
         end_loading(a);
-    free(subject.ptr);
 }
 
 void mqtt_on_pubrel(struct client *c, uint16_t id)
@@ -691,7 +686,7 @@ static void map_and_publish(struct client *c, const struct codec_mqtt_publish *p
     }
     if (!check_max_payload(c, p, said, subject))
         return;
-    struct codec_out lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
+    SCOPED_OUT lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
     if (p->properties.len > 0)
         mqtt_properties_read(p->properties, mqtt_wall_ns(mqtt_of(c)->host) / 1000000, &lines, &reply);
     mqtt_stamp_publisher(client_account(c), c, subject, &lines);
@@ -716,8 +711,6 @@ static void map_and_publish(struct client *c, const struct codec_mqtt_publish *p
         publish(c, &pub, a);
     if (a != NULL && !c->conn.closing)
         send_acks(c); /* A refused message is acknowledged too. */
-    free(lines.ptr);
-    free(reply.ptr);
 }
 
 static bool names_checked_reply(const struct client *c, slice properties)

@@ -73,11 +73,10 @@ static void confirm(const struct arrival *a, const struct mqtt_js_response *answ
     mqtt_publish_internal(s->account, s->loop, slice_str(a->reply), SLICE_EMPTY, slice_str(ack));
 }
 
-static void on_written(void *ctx, const struct mqtt_message *m, const struct mqtt_js_response *answer)
+static void on_written(void *ctx, const struct mqtt_message *, const struct mqtt_js_response *answer)
 {
     struct mqtt_relay *r = ((struct arrival *)ctx)->relay;
     char why[MQTT_ERROR_MAX];
-    (void)m;
     if (answer->has_error)
         warn(r, mqtt_error_text(&answer->error, why));
     if (answer->has_error && answer->outcome == MQTT_TRANSIENT && r->session->account->host->only_relays)
@@ -160,14 +159,13 @@ static void run_arrival(struct net_task *task, struct net_loop *l)
 static bool post(struct mqtt_relay *r, slice subject, const struct message *m,
                  const struct queue_order *order)
 {
-    struct byte_buf hdr = {0};
+    SCOPED_BUF hdr = {0};
     const bool has_room = r->bytes < BYTES_MAX;
     buf_slice(&hdr, order != NULL ? SLICE_LIT(MQTT_SYNCED_HEAD) : SLICE_LIT("NATS/1.0\r\n"));
     buf_slice(&hdr, slice_from(m->hdr, sizeof "NATS/1.0\r\n" - 1));
     const slice reply = order == NULL ? m->reply : SLICE_EMPTY;
     struct arrival *a = hdr.failed || !has_room ? NULL : must_malloc(sizeof *a + reply.len + 1);
     struct mqtt_message *copy = a == NULL ? NULL : mqtt_message_new(subject, buf_view(&hdr), m->data, 0);
-    buf_free(&hdr);
     if (copy == NULL) {
         warn(r, has_room ? "out of memory" : "too many wait for the store");
         free(a);

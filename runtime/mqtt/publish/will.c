@@ -44,11 +44,10 @@ void mqtt_free_will(struct client *c)
 static struct mqtt_will *copy_with_login(struct client *c, const struct mqtt_will *w)
 {
     struct mqtt_will bound = *w;
-    struct codec_out login = {.grow = delivery_text_grow};
+    SCOPED_OUT login = {.grow = delivery_text_grow};
     bool ok = login_record_write(c, mqtt_settings_now(mqtt_of(c)->host).hubs > 0, &login, &bound.configured);
     bound.login = codec_out_slice(&login);
     struct mqtt_will *copy = ok ? mqtt_will_copy(&bound, mqtt_publisher_of(c).user) : NULL;
-    free(login.ptr);
     return copy;
 }
 
@@ -191,12 +190,9 @@ void mqtt_will_settle(struct mqtt_session *s)
 
 bool mqtt_will_fits_link(const struct mqtt_host *h, const struct mqtt_will *w)
 {
-    struct codec_out lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
+    SCOPED_OUT lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
     mqtt_properties_read(w->properties, 0, &lines, &reply);
-    bool fits = codec_out_ok(&reply) && mqtt_fits_link(h, w->subject, codec_out_slice(&reply));
-    free(lines.ptr);
-    free(reply.ptr);
-    return fits;
+    return codec_out_ok(&reply) && mqtt_fits_link(h, w->subject, codec_out_slice(&reply));
 }
 
 bool mqtt_will_survives_shutdown(struct mqtt_host *h, const struct mqtt_will *w)
@@ -206,16 +202,13 @@ bool mqtt_will_survives_shutdown(struct mqtt_host *h, const struct mqtt_will *w)
 
 static bool may_use_targets(struct client *c, const struct mqtt_will *w)
 {
-    struct codec_out lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
+    SCOPED_OUT lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
     mqtt_properties_read(w->properties, 0, &lines, &reply);
-    bool allowed = codec_out_ok(&lines) && codec_out_ok(&reply) &&
-                   mqtt_may_use_targets(c, &(struct mqtt_publication){.subject = w->subject,
-                                                                      .payload = w->payload,
-                                                                      .lines = codec_out_slice(&lines),
-                                                                      .reply = codec_out_slice(&reply)});
-    free(lines.ptr);
-    free(reply.ptr);
-    return allowed;
+    return codec_out_ok(&lines) && codec_out_ok(&reply) &&
+           mqtt_may_use_targets(c, &(struct mqtt_publication){.subject = w->subject,
+                                                              .payload = w->payload,
+                                                              .lines = codec_out_slice(&lines),
+                                                              .reply = codec_out_slice(&reply)});
 }
 
 bool mqtt_will_belongs_in_record(struct client *c)
@@ -244,10 +237,9 @@ static bool may_publish(struct client *c, const struct mqtt_will *w, enum close_
 
 /* Publishes the will if this session still owns its record. If another server has taken the record, the
  * client has reconnected there or the will has been published. Without a reply, the reaper keeps trying. */
-static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_record(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
     enum mqtt_outcome ownership = mqtt_session_ownership(s, answer);
-    (void)ctx;
     if (ownership == MQTT_DONE || (answer->outcome == MQTT_ABSENT && !s->lifecycle.has_will))
         mqtt_will_settle(s);
     else
@@ -255,9 +247,8 @@ static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response
 }
 
 /* A will of QoS 0 does not depend on the store, so it is published even if the flush has failed. */
-static void on_flushed(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_flushed(struct mqtt_session *s, void *ctx, struct mqtt_js_response *)
 {
-    (void)answer;
     if (s->account->host->alone)
         mqtt_will_settle(s);
     else

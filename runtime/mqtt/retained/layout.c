@@ -107,7 +107,7 @@ static void on_old_message(void *ctx, const struct mqtt_reply *r)
 {
     struct layout_check *g = ctx;
     struct mqtt_js_response answer;
-    struct codec_out body = {.grow = delivery_text_grow};
+    SCOPED_OUT body = {.grow = delivery_text_grow};
     if (mqtt_parse_response(r, &answer))
         end(g, &(struct mqtt_js_error){.description = SLICE_LIT("old layout: " MQTT_OLD_LAYOUT_REMEDY)});
     else if (answer.error.err_code != JS_ERR_NO_MESSAGE_FOUND)
@@ -116,7 +116,6 @@ static void on_old_message(void *ctx, const struct mqtt_reply *r)
         send_api_request(g, "SU", "$JS.API.STREAM.UPDATE.$MQTT_rmsgs", codec_out_slice(&body), on_updated);
     else
         on_updated(g, &(struct mqtt_reply){.failed = "configuration cannot be read"});
-    free(body.ptr);
     free(answer.memory);
 }
 

@@ -355,12 +355,11 @@ static void remove_forbidden(struct mqtt_account *a, struct net_loop *l)
     remove_if(a->retained, lost_permission, a, &removed);
     pthread_mutex_unlock(&a->retained->lock);
     for (size_t i = 0; i < removed.count; i++) {
-        struct codec_out to = {.grow = delivery_text_grow};
+        SCOPED_OUT to = {.grow = delivery_text_grow};
         codec_out_put(&to, SLICE_LIT(MQTT_RETAINED_PREFIX));
         codec_out_put(&to, removed.items[i]->subject);
         if (codec_out_ok(&to))
             mqtt_publish_internal(a, l, codec_out_slice(&to), slice_make(hdr, (size_t)n), SLICE_EMPTY);
-        free(to.ptr);
     }
     mqtt_matches_free(&removed);
 }
@@ -431,7 +430,7 @@ static void plan_deletion(struct mqtt_retained *r, struct net_loop *l, uint64_t 
 static void delete_served_markers(struct mqtt_retained *r, struct net_loop *l)
 {
     struct awaited_marker k;
-    struct byte_buf waiting = {0};
+    SCOPED_BUF waiting = {0};
     int64_t oldest = mqtt_wall_ns(r->account->host) - MQTT_PEER_FORGET;
     pthread_mutex_lock(&r->lock);
     struct byte_buf all = r->awaited;
@@ -447,7 +446,6 @@ static void delete_served_markers(struct mqtt_retained *r, struct net_loop *l)
     pthread_mutex_lock(&r->lock);
     buf_slice(&r->awaited, buf_view(&waiting));
     pthread_mutex_unlock(&r->lock);
-    buf_free(&waiting);
     buf_free(&all);
 }
 
@@ -589,12 +587,11 @@ static enum delivery_verdict take_placeholder(struct mqtt_retained *r, const str
 }
 
 static enum delivery_verdict on_consumer_delivery(struct delivery_service *s, struct delivery *d,
-                                                  struct origin *from, struct message *m)
+                                                  struct origin *, struct message *m)
 {
     struct mqtt_retained *r = CONTAINER_OF(s, struct mqtt_retained, service);
     struct codec_ack_reply ack;
     uint32_t size;
-    (void)from;
     if (!codec_ack_reply_read(m->reply, &ack))
         return DELIVERY_NO;
     if (placeholder_read(m, &size))
@@ -694,9 +691,8 @@ static bool create_consumer(struct load *load, mqtt_reply_fn *fn)
     return request_for(load, "CC", "$JS.API.CONSUMER.CREATE." STREAM, body, fn);
 }
 
-static void create_again(void *ctx, const struct mqtt_reply *reply)
+static void create_again(void *ctx, const struct mqtt_reply *)
 {
-    (void)reply;
     if (!create_consumer(ctx, on_consumer))
         on_consumer(ctx, &(struct mqtt_reply){.failed = "out of memory"});
 }

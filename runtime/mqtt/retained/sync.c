@@ -242,10 +242,9 @@ static void find_link(struct sync_peer *p)
 }
 
 /* Returns false after freeing a peer that has been away for too long. */
-static bool refresh_peer(void *ctx, struct table_link *item)
+static bool refresh_peer(void *, struct table_link *item)
 {
     struct sync_peer *p = CONTAINER_OF(item, struct sync_peer, item.link);
-    (void)ctx;
     find_link(p);
     if (p->pull.writes > 0 || (p->present_at != 0 && p->sync->loop->now - p->present_at < MQTT_PEER_FORGET))
         return true;
@@ -300,12 +299,11 @@ bool mqtt_sync_has_served(const struct mqtt_sync *y, slice domain)
 /* Returns the want's serial, or 0 on allocation failure. The lock is held. */
 static uint64_t add_or_renew_want(struct mqtt_sync *y, struct net_loop *l, slice filter)
 {
-    struct byte_buf subject = {0};
+    SCOPED_BUF subject = {0};
     buf_slice(&subject, SLICE_LIT(MQTT_RETAINED_PREFIX));
     buf_slice(&subject, y->wants.count < WANTS_MAX ? filter : SLICE_LIT(">"));
     struct mqtt_want *w =
         subject.failed ? NULL : mqtt_want(&y->wants, y->account->account, &l->reader, buf_view(&subject));
-    buf_free(&subject);
     if (w == NULL)
         return 0;
     w->used_at = l->now;
@@ -331,7 +329,7 @@ uint64_t mqtt_sync_want(struct mqtt_sync *y, struct net_loop *l, slice filter)
  * for filters. A later renewal creates any want that is missing. The lock is held. */
 static void want_own(struct mqtt_sync *y, struct net_loop *l, slice topic)
 {
-    struct byte_buf subject = {0};
+    SCOPED_BUF subject = {0};
     buf_slice(&subject, SLICE_LIT(MQTT_RETAINED_PREFIX));
     buf_slice(&subject, topic);
     struct mqtt_want *w = subject.failed ? NULL : table_get(&y->wants, buf_view(&subject));
@@ -339,7 +337,6 @@ static void want_own(struct mqtt_sync *y, struct net_loop *l, slice topic)
         w->used_at = l->now;
     else if (y->wants.count >= OWN_WANTS_MAX || add_or_renew_want(y, l, topic) == 0)
         y->has_own_wants = false;
-    buf_free(&subject);
 }
 
 void mqtt_sync_own(struct mqtt_sync *y, struct net_loop *l, slice topic)
@@ -647,10 +644,9 @@ static void turn(void *ctx)
     net_arm(l, &y->timer, polls ? l->now + INDEX_POLL : y->survey_at, turn, y);
 }
 
-static void run_kick(struct net_task *task, struct net_loop *l)
+static void run_kick(struct net_task *task, struct net_loop *)
 {
     struct mqtt_sync *y = CONTAINER_OF(task, struct mqtt_sync, kick);
-    (void)l;
     y->kicked = false;
     turn(y);
 }
@@ -716,12 +712,11 @@ static void run_arrival(struct net_task *task, struct net_loop *l)
 
 /* Starts a round of pulls if a peer's live write has not reached the index. The stream may have been full or
  * without a leader, and a publisher retries only in its own domain. */
-static void check_write(void *ctx, const struct mqtt_reply *unused)
+static void check_write(void *ctx, const struct mqtt_reply *)
 {
     struct arrival *a = ctx;
     struct sync_peer *p = table_get(&a->sync->peers, slice_str(a->node));
     struct mqtt_message *stored = mqtt_retained_find(a->sync->account->retained, a->message->subject);
-    (void)unused;
     if (p != NULL && (stored == NULL || stored->time < mqtt_stamp_of(a->message->hdr).time))
         p->round.next_at = 0;
     a->sync->watched--;
@@ -738,12 +733,11 @@ static void run_write(struct net_task *task, struct net_loop *l)
 }
 
 /* [any loop] */
-static enum delivery_verdict on_peer_message(struct delivery_service *s, struct delivery *d,
+static enum delivery_verdict on_peer_message(struct delivery_service *s, struct delivery *,
                                              struct origin *from, struct message *m)
 {
     struct mqtt_sync *y = CONTAINER_OF(s, struct mqtt_sync, service);
     const struct delivery_peer *link = from->self;
-    (void)d;
     if ((from->from != FROM_LEAF && from->from != FROM_SPOKE) || from->imported || link == NULL ||
         link->name == NULL)
         return DELIVERY_NO;

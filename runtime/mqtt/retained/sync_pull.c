@@ -36,7 +36,7 @@ static void on_stored(void *ctx, const struct mqtt_reply *r);
 static bool write_import(struct import *i, uint64_t replaced)
 {
     const struct mqtt_message *m = i->message;
-    struct byte_buf hdr = {0};
+    SCOPED_BUF hdr = {0};
     char head[3 * MQTT_NAME];
     snprintf(head, sizeof head, MQTT_SYNCED_HEAD "%sNats-Expected-Last-Subject-Sequence:%llu\r\n", i->kind,
              (unsigned long long)replaced);
@@ -44,10 +44,7 @@ static bool write_import(struct import *i, uint64_t replaced)
     sync_put_lines(m->hdr, (struct mqtt_stamp){mqtt_stamp_of(m->hdr).domain, m->time}, &hdr);
     const struct mqtt_request q = {
         .kind = "MS", .subject = m->subject, .hdr = buf_view(&hdr), .body = m->payload};
-    bool sent =
-        !hdr.failed && mqtt_send_request(i->peer->sync->account, i->peer->sync->loop, &q, on_stored, i);
-    buf_free(&hdr);
-    return sent;
+    return !hdr.failed && mqtt_send_request(i->peer->sync->account, i->peer->sync->loop, &q, on_stored, i);
 }
 
 /* Ends an import, and fails the pull if a retry could help. A conflict needs no retry, because a value was
@@ -103,18 +100,15 @@ static struct mqtt_message *find_successor(const struct import *i)
  * they may also have received the publisher's original. */
 static bool write_for_sessions(struct import *i, const struct mqtt_message *m, mqtt_reply_fn *done)
 {
-    struct byte_buf subject = {0}, hdr = {0};
+    SCOPED_BUF subject = {0}, hdr = {0};
     buf_slice(&subject, SLICE_LIT(QUEUES_TOPICS));
     buf_slice(&subject, slice_from(i->message->subject, PREFIX));
     buf_slice(&hdr, SLICE_LIT(MQTT_SYNCED_HEAD "Nmqtt-Pub:1\r\n" MQTT_RETAIN_LINE));
     sync_put_lines(m->hdr, mqtt_stamp_of(m->hdr), &hdr);
     const struct mqtt_request q = {
         .kind = "MS", .subject = buf_view(&subject), .hdr = buf_view(&hdr), .body = m->payload};
-    bool sent = !subject.failed && !hdr.failed &&
-                mqtt_send_request(i->peer->sync->account, i->peer->sync->loop, &q, done, i);
-    buf_free(&subject);
-    buf_free(&hdr);
-    return sent;
+    return !subject.failed && !hdr.failed &&
+           mqtt_send_request(i->peer->sync->account, i->peer->sync->loop, &q, done, i);
 }
 
 static void on_successor_queued(void *ctx, const struct mqtt_reply *r)
@@ -298,7 +292,7 @@ static bool must_replace(const struct mqtt_message *m, const struct mqtt_message
  * write or one of a client may change the topic. */
 static bool defend(struct mqtt_sync *y, const struct mqtt_message *m)
 {
-    struct byte_buf subject = {0};
+    SCOPED_BUF subject = {0};
     struct mqtt_message *old = NULL;
     buf_slice(&subject, SLICE_LIT(MQTT_RETAINED_PREFIX));
     buf_slice(&subject, m->subject);
@@ -313,15 +307,13 @@ static bool defend(struct mqtt_sync *y, const struct mqtt_message *m)
                is_will ? time_after(old, m->time) : m->time, old);
     }
     mqtt_message_drop(old);
-    buf_free(&subject);
     return failed || is_beaten;
 }
 
-static void recheck_defended_value(void *ctx, const struct mqtt_reply *unused)
+static void recheck_defended_value(void *ctx, const struct mqtt_reply *)
 {
     struct defence *d = ctx;
     struct mqtt_sync *y = d->sync;
-    (void)unused;
     if (!y->stopped && (d->looks++ == 0 || defend(y, d->message))) {
         if (d->looks <= DEFENCE_CHECKS_MAX &&
             mqtt_pause(y->account, y->loop, DEFENCE_PAUSE, recheck_defended_value, d, NULL))
@@ -331,9 +323,8 @@ static void recheck_defended_value(void *ctx, const struct mqtt_reply *unused)
     end_defence(d);
 }
 
-static void run_defence(struct net_task *task, struct net_loop *l)
+static void run_defence(struct net_task *task, struct net_loop *)
 {
-    (void)l;
     recheck_defended_value(CONTAINER_OF(task, struct defence, task), NULL);
 }
 
@@ -382,7 +373,7 @@ static void remove_unlisted(struct sync_peer *p)
     struct mqtt_matches *own = &p->pull.own;
     while (own->count > 0 && p->pull.writes < SYNC_PAGE) {
         struct mqtt_message *m = own->items[--own->count];
-        struct byte_buf b = {0};
+        SCOPED_BUF b = {0};
         if (m->seen != p->pull.id && !m->replaced && !sync_is_removal(m) && mqtt_sync_is_foreign(y, m->hdr) &&
             m->time < env_wall_ns(y->loop->env) - COPY_SETTLED) {
             buf_slice(&b, SLICE_LIT(MQTT_RETAINED_PREFIX));
@@ -397,7 +388,6 @@ static void remove_unlisted(struct sync_peer *p)
                    m->time - 1, m);
             m->seen = p->pull.id;
         }
-        buf_free(&b);
         mqtt_message_drop(m);
     }
 }

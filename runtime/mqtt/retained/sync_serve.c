@@ -25,7 +25,7 @@ static bool has_marker(const struct mqtt_sync *y, enum mqtt_target kind, slice d
 static bool send_value(const struct sync_peer *p, const struct mqtt_message *m)
 {
     const struct mqtt_sync *y = p->sync;
-    struct byte_buf b = {0};
+    SCOPED_BUF b = {0};
     slice domain = mqtt_stamp_of(m->hdr).domain;
     buf_slice(&b, SLICE_LIT(MQTT_SYNC));
     buf_slice(&b, slice_str(p->node));
@@ -39,9 +39,7 @@ static bool send_value(const struct sync_peer *p, const struct mqtt_message *m)
     if (!b.failed)
         mqtt_publish_internal(y->account, y->loop, slice_first(buf_view(&b), subject),
                               slice_from(buf_view(&b), subject), m->payload);
-    bool sent = !b.failed;
-    buf_free(&b);
-    return sent;
+    return !b.failed;
 }
 
 static void send_page(struct sync_peer *p)

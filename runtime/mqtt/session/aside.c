@@ -30,7 +30,7 @@ void mqtt_aside_write(struct mqtt_session *s, const char *name, slice body, mqtt
 static void request_by_subject(struct mqtt_session *s, struct mqtt_request q, const char *key,
                                const char *name, mqtt_session_reply_fn *fn, void *ctx)
 {
-    struct codec_out subject = {.grow = delivery_text_grow}, body = {.grow = delivery_text_grow};
+    SCOPED_OUT subject = {.grow = delivery_text_grow}, body = {.grow = delivery_text_grow};
     struct codec_json_writer w = codec_json_writer_on(&body);
     codec_json_object(&w);
     codec_json_put_string(&w, key, subject_of(s, name, &subject));
@@ -40,8 +40,6 @@ static void request_by_subject(struct mqtt_session *s, struct mqtt_request q, co
     else
         q.subject = SLICE_EMPTY; /* Such a request fails. */
     mqtt_session_request(s, &q, fn, ctx);
-    free(subject.ptr);
-    free(body.ptr);
 }
 
 void mqtt_aside_load(struct mqtt_session *s, const char *name, mqtt_session_reply_fn *fn, void *ctx)

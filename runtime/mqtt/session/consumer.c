@@ -16,7 +16,7 @@ static const char *stream_of(const struct mqtt_feed *f)
 
 static void put_filter_subject(const struct mqtt_feed *f, struct codec_json_writer *w)
 {
-    struct codec_out subject = {.grow = delivery_text_grow};
+    SCOPED_OUT subject = {.grow = delivery_text_grow};
     bool pubrel = f->kind == MQTT_FEED_PUBREL;
     codec_out_put(&subject, pubrel ? SLICE_LIT("$MQTT.out.pubrel.") : SLICE_LIT("$MQTT.msgs."));
     codec_out_put(&subject, pubrel ? slice_str(f->session->hash) : mqtt_feed_subject(f));
@@ -24,7 +24,6 @@ static void put_filter_subject(const struct mqtt_feed *f, struct codec_json_writ
      * written, which JetStream refuses. */
     codec_json_put_string(w, "filter_subject",
                           codec_out_ok(&subject) ? codec_out_slice(&subject) : SLICE_LIT("."));
-    free(subject.ptr);
 }
 
 void mqtt_feed_write_config(const struct mqtt_feed *f, bool brief, struct codec_json_writer *w)
@@ -162,11 +161,10 @@ static void on_orphan_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_
 
 /* Deletes a consumer that was created late if the session record no longer names it. A consumer enters the
  * record before it is created, so no session uses a consumer that the record lacks. */
-static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_record(struct mqtt_session *, void *ctx, struct mqtt_js_response *answer)
 {
     struct mqtt_feed *f = ctx;
     const slice record = answer->message.data, name = slice_str(f->consumer->durable);
-    (void)s;
     if (answer->has_message ? memmem(slice_ptr(record), record.len, slice_ptr(name), name.len) == NULL
                             : answer->outcome == MQTT_ABSENT)
         send_consumer_request(f, "CD", "DELETE", SLICE_EMPTY, on_orphan_deleted);
@@ -191,7 +189,7 @@ static void on_created(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
 
 static void create(struct mqtt_feed *f)
 {
-    struct codec_out body = {.grow = delivery_text_grow};
+    SCOPED_OUT body = {.grow = delivery_text_grow};
     struct codec_json_writer w = codec_json_writer_on(&body);
     codec_json_object(&w);
     codec_json_put_string(&w, "stream_name", slice_str(stream_of(f)));
@@ -201,13 +199,11 @@ static void create(struct mqtt_feed *f)
     codec_json_object_end(&w);
     send_consumer_request(f, "CC", "DURABLE.CREATE",
                           codec_out_ok(&body) ? codec_out_slice(&body) : SLICE_EMPTY, on_created);
-    free(body.ptr);
 }
 
-static void on_rewound(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_rewound(struct mqtt_session *, void *ctx, struct mqtt_js_response *answer)
 {
     struct mqtt_feed *f = ctx;
-    (void)s;
     if (f->state == MQTT_FEED_REWIND)
         f->state = answer->has_error ? MQTT_FEED_CHECK : MQTT_FEED_READY;
     if (answer->has_error)
@@ -225,9 +221,8 @@ static void end_delete(struct mqtt_feed *f, const struct mqtt_js_response *answe
     mqtt_feed_request_ended(f, true);
 }
 
-static void on_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_deleted(struct mqtt_session *, void *ctx, struct mqtt_js_response *answer)
 {
-    (void)s;
     end_delete(ctx, answer);
 }
 
@@ -263,11 +258,10 @@ static void send_group_request(struct mqtt_feed *f, enum group_verb verb, const 
 
 static void on_deletion_notice_reply(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer);
 
-static void poll_deletion_notice(void *ctx, const struct mqtt_reply *unused)
+static void poll_deletion_notice(void *ctx, const struct mqtt_reply *)
 {
     struct mqtt_feed *f = ctx;
     struct mqtt_session *s = f->session;
-    (void)unused;
     send_group_request(f, GROUP_FIND, NOTICE, "*", on_deletion_notice_reply);
     mqtt_session_settle(s);
 }
@@ -293,9 +287,8 @@ static void on_deletion_notice_reply(struct mqtt_session *s, void *ctx, struct m
         fail(f, &MQTT_NO_MEMORY);
 }
 
-static void on_joined(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_joined(struct mqtt_session *, void *ctx, struct mqtt_js_response *answer)
 {
-    (void)s;
     if (mqtt_response_has(answer, answer->seq > 0))
         send_group_request(ctx, GROUP_FIND, NOTICE, "*", on_deletion_notice_reply);
     else
@@ -330,9 +323,8 @@ static void on_second_member_check(struct mqtt_session *s, void *ctx, struct mqt
 
 /* The deletion continues if a full store has refused the notice: that store accepts no new member either, and
  * the deletion makes room. */
-static void on_notice_written(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_notice_written(struct mqtt_session *, void *ctx, struct mqtt_js_response *answer)
 {
-    (void)s;
     if (answer->has_error && answer->outcome != MQTT_FULL)
         end_delete(ctx, answer);
     else
@@ -347,9 +339,8 @@ static void on_first_member_check(struct mqtt_session *s, void *ctx, struct mqtt
         withdraw_notice(s, ctx, answer);
 }
 
-static void on_membership_purged(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_membership_purged(struct mqtt_session *, void *ctx, struct mqtt_js_response *answer)
 {
-    (void)s;
     if (answer->has_error)
         end_delete(ctx, answer);
     else

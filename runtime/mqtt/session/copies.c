@@ -45,10 +45,9 @@ struct mqtt_message *mqtt_copy_read(slice body)
                                              : mqtt_message_new(subject, hdr, payload, mqtt_stored_qos(hdr));
 }
 
-static void on_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_deleted(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
     char why[MQTT_ERROR_MAX];
-    (void)ctx;
     if (answer->has_error && !s->loop->stopping)
         log_limited_key(s->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt copy left"),
                         "An acknowledged MQTT message stays in $MQTT_qos2in until its session ends: %s",
@@ -116,7 +115,7 @@ static void on_written(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
 static void write_copy(struct mqtt_session *s, struct copying *c, const struct mqtt_js_message *m)
 {
     const slice subject = slice_from(m->subject, sizeof QUEUES_TOPICS - 1);
-    struct byte_buf body = {0};
+    SCOPED_BUF body = {0};
     char name[MQTT_NAME];
     buf_uv(&body, subject.len);
     buf_slice(&body, subject);
@@ -127,7 +126,6 @@ static void write_copy(struct mqtt_session *s, struct copying *c, const struct m
         on_written(s, c, &MQTT_NO_MEMORY);
     else
         mqtt_aside_write(s, name_of(c->id, c->seq, name), buf_view(&body), on_written, c);
-    buf_free(&body);
 }
 
 static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)

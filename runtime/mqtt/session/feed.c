@@ -358,10 +358,9 @@ static void handle_arrival(struct mqtt_feed *f, const struct arrival *a)
     }
 }
 
-static void run_arrival(struct net_task *task, struct net_loop *l)
+static void run_arrival(struct net_task *task, struct net_loop *)
 {
     struct arrival *a = CONTAINER_OF(task, struct arrival, task);
-    (void)l;
     handle_arrival(a->feed, a);
     drop(a->feed);
     free(a);
@@ -386,14 +385,12 @@ static struct mqtt_entry *new_entry(struct mqtt_feed *f, const struct message *m
 }
 
 /* [any loop] Posts a consumer's delivery or status message to the session's loop. */
-static enum delivery_verdict on_consumer_delivery(struct delivery_service *service, struct delivery *d,
-                                                  struct origin *from, struct message *m)
+static enum delivery_verdict on_consumer_delivery(struct delivery_service *service, struct delivery *,
+                                                  struct origin *, struct message *m)
 {
     struct mqtt_feed *f = CONTAINER_OF(service, struct mqtt_listener, service)->feed;
     struct codec_ack_reply ack = {.delivered = 0};
     uint32_t size;
-    (void)d;
-    (void)from;
     bool is_status = m->reply.len == 0 && slice_starts(m->hdr, SLICE_LIT("NATS/1.0 "));
     if (!is_status && !codec_ack_reply_read(m->reply, &ack))
         return DELIVERY_NO;

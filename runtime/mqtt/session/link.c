@@ -43,11 +43,10 @@ slice mqtt_link_subject(const struct mqtt_account *a, const char *verb, char out
 void mqtt_link_ack(struct mqtt_account *a, struct net_loop *l, const struct queue_ack *ack)
 {
     char subject[MQTT_NAME];
-    struct byte_buf body = {0};
+    SCOPED_BUF body = {0};
     queue_ack_write(&body, ack);
     if (!body.failed) /* After an allocation failure, the queue's next probe requests the ack again. */
         mqtt_publish_internal(a, l, mqtt_link_subject(a, "ack", subject), SLICE_EMPTY, buf_view(&body));
-    buf_free(&body);
 }
 
 /* ---- requests in parts ---- */
@@ -206,12 +205,11 @@ static struct mqtt_session *find_session(struct mqtt_account *a, slice hash)
 /* [any loop] Posts a delivery to its session's loop. A dropped delivery leaves a gap, which the session
  * repairs. */
 static enum delivery_verdict on_queue_delivery(struct delivery_service *service, struct delivery *d,
-                                               struct origin *from, struct message *m)
+                                               struct origin *, struct message *m)
 {
     struct mqtt_account *account = CONTAINER_OF(service, struct mqtt_account, link.service);
     struct codec_ack_reply ack;
     slice subject = message_shown(m);
-    (void)from;
     if (m->reply.len == 0)
         return post_step_down_notice(account);
     if (!codec_ack_reply_read(m->reply, &ack) || ack.consumer.len != QUEUE_NAME)

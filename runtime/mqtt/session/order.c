@@ -129,11 +129,10 @@ static struct mqtt_filter *filter_of_fetched(const struct mqtt_session *s, const
 
 /* Appends a posted live message to the session's held messages, and sends those that need not wait any
  * longer. */
-static void run_live(struct net_task *task, struct net_loop *l)
+static void run_live(struct net_task *task, struct net_loop *)
 {
     struct mqtt_live *m = CONTAINER_OF(task, struct mqtt_live, task);
     struct mqtt_session *s = m->session;
-    (void)l;
     m->after = s->reader != NULL ? s->reading.newest : 0;
     m->follows_retained = s->queue.retained.first != NULL || s->order.subscribes;
     struct mqtt_filter *f = filter_of_fetched(s, m);

@@ -109,12 +109,11 @@ static void resend_next(struct mqtt_session *s);
 
 /* Resends the overdue PUBLISH whose message has just been loaded. After a failure the resend timer tries
  * again. */
-static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_loaded(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
     struct mqtt_entry *e = first_overdue(s);
     bool is_same = e != NULL && e->source.seq == s->queue.resending;
     struct mqtt_message *m = is_same && answer->has_message ? mqtt_loaded_message(e, &answer->message) : NULL;
-    (void)ctx;
     s->queue.resending = 0;
     if (is_same && answer->outcome == MQTT_ABSENT)
         e->is_gone = true;

@@ -411,10 +411,9 @@ void mqtt_queue_pubcomp(struct mqtt_session *s, uint16_t id)
         mqtt_entry_finish(s, e);
 }
 
-static void on_pubrel_stored(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_pubrel_stored(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
     char why[MQTT_ERROR_MAX];
-    (void)ctx;
     if (mqtt_response_has(answer, answer->seq > 0))
         return;
     s->abandoned |= !s->active; /* A conversion must not continue without the stored PUBREL. */
@@ -799,7 +798,7 @@ void mqtt_queue_clear(struct mqtt_session *s)
 {
     struct mqtt_queue *q = &s->queue;
     struct mqtt_entries *lists[] = {&q->retained, &q->publishes, &q->releases, &q->parked};
-    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+    for (size_t i = 0; i < countof(lists); i++) {
         for (struct mqtt_entry *e = lists[i]->first, *next; e != NULL; e = next) {
             next = e->next;
             destroy(s, e);

@@ -239,13 +239,12 @@ static bool concerns_restricted_filter(const void *session, slice pattern)
  * a queue, and on allocation failure. */
 static char *copy_rules(slice rules, bool (*is_wanted)(const void *ctx, slice pattern), const void *ctx)
 {
-    struct codec_out few = {.grow = delivery_text_grow};
+    SCOPED_OUT few = {.grow = delivery_text_grow};
     if (rules.len > QUEUE_SHORT_RULES_MAX) {
         read_rules_select(rules, is_wanted, ctx, &few);
         rules = codec_out_ok(&few) && few.len <= QUEUE_RULES_MAX ? codec_out_slice(&few) : SLICE_EMPTY;
     }
     char *copy = rules.len > 0 ? strndup((const char *)rules.ptr, rules.len) : NULL;
-    free(few.ptr);
     return copy;
 }
 
@@ -477,7 +476,7 @@ const char *mqtt_reader_prepare_open(struct mqtt_session *s, struct queue_spec s
 
 static void open_queue(struct mqtt_session *s)
 {
-    struct byte_buf body = {0};
+    SCOPED_BUF body = {0};
     struct queue_spec spec = {.fence = fence_of(s),
                               .may_create = s->loop->now - s->saved_at < PROOF_LIFETIME};
     if (s->client != NULL) {
@@ -489,13 +488,11 @@ static void open_queue(struct mqtt_session *s)
     s->reading.rules = rules_hash(s);
     s->reading.outdated = false;
     send_queue_request(s->reader, verb, &body, on_opened);
-    buf_free(&body);
 }
 
-static void on_qos0_filters_removed(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_qos0_filters_removed(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
     char why[MQTT_ERROR_MAX];
-    (void)ctx;
     if (!mqtt_response_has(answer, answer->success) && answer->outcome != MQTT_CONFLICT)
         log_limited_key(s->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt lowered"),
                         "An MQTT session queues messages for a filter of QoS 0 until its next login: %s",
@@ -545,11 +542,10 @@ static void on_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
 
 static void delete_queue(struct mqtt_feed *f)
 {
-    struct byte_buf body = {0};
+    SCOPED_BUF body = {0};
     buf_slice(&body, slice_str(f->session->hash));
     buf_uv(&body, fence_of(f->session));
     send_queue_request(f, "delete", &body, on_deleted);
-    buf_free(&body);
 }
 
 /* A stream without an address has no queues. The next login then gives the session consumers. */

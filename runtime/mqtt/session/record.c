@@ -115,7 +115,7 @@ static void write_filters(struct mqtt_session *s, struct codec_json_writer *w)
 static bool write_consumers(struct mqtt_session *s, struct codec_json_writer *w)
 {
     struct members cons = {.w = w, .name = "cons"};
-    struct codec_out id = {.grow = delivery_text_grow};
+    SCOPED_OUT id = {.grow = delivery_text_grow};
     bool ok = true;
     MQTT_EACH_FILTER(s, f)
     {
@@ -138,7 +138,6 @@ static bool write_consumers(struct mqtt_session *s, struct codec_json_writer *w)
     end_members(&cons);
     if (s->reader != NULL || s->queue_left)
         codec_json_put_string(w, s->queue_left ? "queue_left" : "queue", slice_str(s->hash));
-    free(id.ptr);
     if (s->pubrel != NULL) {
         codec_json_key(w, SLICE_LIT("pubrel"));
         mqtt_feed_write_config(s->pubrel, false, w);
@@ -745,10 +744,9 @@ bool mqtt_record_owner(const struct client *c, struct mqtt_lifecycle *lifecycle)
 }
 
 /* NOLINTNEXTLINE(readability-non-const-parameter): it is a member_reader */
-static bool may_read_filter(struct record *r, uint8_t *key, size_t len, slice qos)
+static bool may_read_filter(struct record *r, uint8_t *key, size_t len, slice)
 {
     slice subject = slice_make(key, len), group = mqtt_take_group(&subject);
-    (void)qos;
     return group.len > 0 ? permissions_subscribe(r->newcomer, subject, group)
                          : read_rules_cover(read_rules_of(r->newcomer), subject);
 }

@@ -153,9 +153,8 @@ static void end_rewind(struct mqtt_session *s)
 /* Resets the record's positions if the queue is missing, because a session that had read further would have a
  * queue. This must precede the queue's creation, because a login notices invalid positions only if it creates
  * the queue itself. */
-static void on_queue_info(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_queue_info(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
-    (void)ctx;
     if (answer->outcome != MQTT_ABSENT) {
         s->abandoned = answer->has_error;
         return;

@@ -180,11 +180,10 @@ static bool may_have_unlisted_copy(const struct mqtt_session *s, const struct mq
     return e->restored && !e->has_copy && !e->retained && s->reader == NULL;
 }
 
-static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_loaded(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
     struct mqtt_entry *e = s->queue.loading;
     char why[MQTT_ERROR_MAX];
-    (void)ctx;
     s->queue.loading = NULL;
     s->queue.load_is_open = false;
     if (e == NULL || e->sent_at != 0 || e->state == MQTT_ENTRY_PARKED || s->closed)
@@ -490,10 +489,8 @@ static bool admit_next(struct mqtt_session *s)
         return false;
     if (needs_load(e))
         return has_room && q->publishes.unsent == NULL && load(s, e);
-    struct byte_buf others = {0};
-    bool has_advanced = admit(s, e, has_room, &others);
-    buf_free(&others);
-    return has_advanced;
+    SCOPED_BUF others = {0};
+    return admit(s, e, has_room, &others);
 }
 
 static bool has_work(const struct mqtt_queue *q)

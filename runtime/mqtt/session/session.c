@@ -113,10 +113,9 @@ void mqtt_session_finish(struct mqtt_session *s)
 
 /* ---- steps ---- */
 
-static void run_steps_and_queue(struct net_task *task, struct net_loop *l)
+static void run_steps_and_queue(struct net_task *task, struct net_loop *)
 {
     struct mqtt_session *s = CONTAINER_OF(task, struct mqtt_session, task);
-    (void)l;
     /* Steps that await nothing follow each other at once, so that a stopping loop can finish the session. */
     while (s->awaited == 0 && s->next != NULL && s->timer.slot == 0) {
         mqtt_step *step = s->next;
@@ -345,7 +344,7 @@ void mqtt_session_save(struct mqtt_session *s, bool required)
     if (s->seq != 0 || !s->account->host->alone)
         snprintf(hdr, sizeof hdr, "NATS/1.0\r\nNats-Expected-Last-Subject-Sequence:%llu\r\n\r\n",
                  (unsigned long long)s->seq);
-    struct codec_out body = {.grow = delivery_text_grow};
+    SCOPED_OUT body = {.grow = delivery_text_grow};
     struct mqtt_request q = {.kind = "SP", .hash = slice_str(s->hash), .hdr = slice_str(hdr)};
     /* An unwatched save does not make the reapers of other servers watch the record. An open session needs no
      * new watch, because the save at login has already shown them that this server has it. */
@@ -357,15 +356,13 @@ void mqtt_session_save(struct mqtt_session *s, bool required)
         s->saving_hash = hash_bytes(q.body, s->account->host->seed);
     }
     mqtt_session_request(s, &q, on_saved, required ? s : NULL);
-    free(body.ptr);
     mqtt_rules_save(s);
 }
 
 /* ---- the end ---- */
 
-static void on_removed(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_removed(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
-    (void)ctx;
     if (answer->has_error && answer->outcome != MQTT_ABSENT && !mqtt_stream_is_gone(s->account, answer))
         s->abandoned = true;
 }
@@ -374,7 +371,7 @@ static void on_removed(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
  * with PUBREL. */
 static void purge_staged(struct mqtt_session *s)
 {
-    struct codec_out filter = {.grow = delivery_text_grow}, body = {.grow = delivery_text_grow};
+    SCOPED_OUT filter = {.grow = delivery_text_grow}, body = {.grow = delivery_text_grow};
     struct codec_json_writer w = codec_json_writer_on(&body);
     struct mqtt_request q = {.kind = "SG"};
     mqtt_put_stage_prefix(s, &filter);
@@ -387,8 +384,6 @@ static void purge_staged(struct mqtt_session *s)
         q.body = codec_out_slice(&body);
     }
     mqtt_session_request(s, &q, on_removed, NULL);
-    free(filter.ptr);
-    free(body.ptr);
 }
 
 void mqtt_session_empty(struct mqtt_session *s)

@@ -71,10 +71,9 @@ struct login_record_check mqtt_will_check(const struct mqtt_account *a, const st
                                        .is_leaf = mqtt_settings_now(a->host).hubs > 0};
 }
 
-static void on_checked(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_checked(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
     enum { FORBIDDEN = 403 };
-    (void)ctx;
     if (s->will != NULL && answer->has_error && answer->error.code == FORBIDDEN)
         s->will->site_verdict = MQTT_SITE_REFUSES;
     else if (s->will != NULL && answer->success)
@@ -84,7 +83,7 @@ static void on_checked(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
 void mqtt_will_request_check(struct mqtt_session *s)
 {
     char subject[MQTT_NAME];
-    struct byte_buf body = {0};
+    SCOPED_BUF body = {0};
     snprintf(subject, sizeof subject, "$MQTT.JSA.%s.PR.will", s->lifecycle.origin);
     buf_u8(&body, s->will->configured);
     buf_uv(&body, strlen(s->will->user));
@@ -100,7 +99,6 @@ void mqtt_will_request_check(struct mqtt_session *s)
         s->abandoned = true; /* The login fails, and the record keeps the will. */
     else
         mqtt_session_request(s, &q, on_checked, NULL);
-    buf_free(&body);
 }
 
 slice mqtt_will_serve_check(const struct mqtt_account *a, slice request)

@@ -64,11 +64,10 @@ void mqtt_session_check_takeover(struct mqtt_session *s)
     evict(s, true);
 }
 
-static void run_signal(struct net_task *task, struct net_loop *l)
+static void run_signal(struct net_task *task, struct net_loop *)
 {
     struct signal *signal = CONTAINER_OF(task, struct signal, task);
     struct mqtt_session *s = signal->session;
-    (void)l;
     switch (signal->kind) {
     case MQTT_SIGNAL_LINK:
         if (s->reading.ticket != 0 && s->reading.link != signal->seq && s->reader != NULL &&
@@ -141,10 +140,9 @@ void mqtt_signal_all(struct mqtt_account *a, enum mqtt_signal signal, uint64_t s
  * `midge mqtt rm` sends .PR.open.<hash>, whose reply has `success` if this server does not have the session
  * open. stored_will.c describes .PR.will. */
 
-static void on_handover(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_handover(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
     char why[MQTT_ERROR_MAX];
-    (void)ctx;
     s->handed_over = !answer->success;
     if (answer->has_error)
         client_log(s->client, LOG_DBG, "Taking the session without a handover: %s",
@@ -226,14 +224,12 @@ static bool is_our_domain(const struct mqtt_account *a, slice domain)
 }
 
 /* [any loop] Handles the PubAck of a session record, on $MQTT.JSA.<node>.SP.<hash>.<token>. */
-static enum delivery_verdict on_remote_record_ack(struct delivery_service *s, struct delivery *d,
-                                                  struct origin *from, struct message *m)
+static enum delivery_verdict on_remote_record_ack(struct delivery_service *s, struct delivery *,
+                                                  struct origin *, struct message *m)
 {
     struct mqtt_account *a = CONTAINER_OF(s, struct mqtt_account, takeover);
     const struct mqtt_reply reply = {.data = m->data};
     struct mqtt_js_response answer;
-    (void)d;
-    (void)from;
     slice node = slice_first(slice_from(m->subject, sizeof PREFIX - 1), MQTT_HASH);
     slice hash =
         slice_first(slice_from(m->subject, sizeof PREFIX - 1 + node.len + sizeof ".SP." - 1), MQTT_HASH);

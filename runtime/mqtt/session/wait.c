@@ -29,9 +29,8 @@ void mqtt_set_subscribing(struct client *c, bool subscribing)
         atomic_fetch_sub(&m->account->subscribing, 1);
 }
 
-static bool is_subscribing(const struct mqtt_host *h, const struct sub *sub)
+static bool is_subscribing(const struct mqtt_host *, const struct sub *sub)
 {
-    (void)h;
     return delivery_kind(sub) == DELIVERY_MQTT &&
            atomic_load(&mqtt_of((const struct client *)sub->target)->subscribing);
 }
@@ -102,12 +101,11 @@ static int64_t retry_wait(const struct mqtt *m)
 /* Ends a publisher's wait for its stored messages. The wait is charged to a budget (flushes_repaid_at), which
  * the publisher regains by running equally long without waiting. A retry or a very long wait indicates a
  * fault rather than a fast publisher. So a retry is not charged, and a long wait only in part. */
-static void on_waited(void *ctx, const struct mqtt_reply *reply)
+static void on_waited(void *ctx, const struct mqtt_reply *)
 {
     struct client *c = ctx;
     struct mqtt *m = mqtt_of(c);
     int64_t now = c->conn.loop->now, waited = now - m->flush_began;
-    (void)reply;
     if (retry_wait(m) == 0) {
         waited = waited < WAIT_MAX / 2 ? waited : WAIT_MAX / 2;
         m->flushes_repaid_at =

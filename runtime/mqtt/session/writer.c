@@ -230,13 +230,12 @@ static void on_record(void *ctx, const struct mqtt_reply *r)
 
 /* Repeats the first write. With other servers it first reads the record, to check that this server still owns
  * the session. On a slow link that read queues after the first attempt, whose reply then cancels it. */
-static void retry(void *ctx, const struct mqtt_reply *unused)
+static void retry(void *ctx, const struct mqtt_reply *)
 {
     struct mqtt_writer *w = ctx;
     struct mqtt_session *s = w->session;
     char room[MQTT_RECORD_GET];
     struct mqtt_request q = mqtt_record_get(s->account, s->hash, room);
-    (void)unused;
     q.timeout = SILENCE;
     q.handle = &w->pause;
     w->asked_at = writer_now(w);

@@ -35,7 +35,7 @@ static const struct stream_spec specs[] = {
     {"QoS2 outgoing PUBREL", "$MQTT_out", "$MQTT.out.", "interest", "old", 0, false},
     {"retained messages", "$MQTT_rmsgs", "$MQTT.rmsgs.", "limits", "old", 1, false},
 };
-#define SPECS (sizeof specs / sizeof specs[0])
+#define SPECS countof(specs)
 
 const char *mqtt_stream_name(size_t i)
 {

@@ -555,13 +555,12 @@ struct note {
     char hash[MQTT_HASH + 1];
 };
 
-static void run_note(struct net_task *task, struct net_loop *l)
+static void run_note(struct net_task *task, struct net_loop *)
 {
     struct note *n = CONTAINER_OF(task, struct note, task);
     struct mqtt_reaper *r = n->reaper;
     slice hash = slice_str(n->hash);
     struct watch *w = n->only_with_will ? table_get(&r->watches, hash) : watch_of(r, hash);
-    (void)l;
     if (w != NULL && !r->stopped && n->will.connected != 0) {
         mqtt_will_free(take_will(r, &w->note));
         w->note = n->will;

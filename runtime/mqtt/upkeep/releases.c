@@ -86,7 +86,7 @@ static bool write_mark(struct sweep *s, bool lacks_copy)
 {
     const struct mqtt_js_message *staged = &s->current.message;
     char id[MQTT_RECORD_SUBJECT], hdr[MQTT_NAME] = "", line[sizeof "Nmqtt-Domain:\r\n" + MQTT_HASH] = "";
-    struct codec_out subject = {.grow = delivery_text_grow};
+    SCOPED_OUT subject = {.grow = delivery_text_grow};
     slice domain;
     static_assert(sizeof hdr > sizeof line + sizeof "NATS/1.0\r\n" MQTT_UNCOPIED ":1\r\n\r\n");
     if (codec_headers_get_unchecked(staged->hdrs, SLICE_LIT("Nmqtt-Domain"), &domain) &&
@@ -98,9 +98,7 @@ static bool write_mark(struct sweep *s, bool lacks_copy)
                                    .subject = mqtt_mark_subject(staged, &subject),
                                    .hdr = slice_str(hdr),
                                    .body = mqtt_release_id(s->account, staged, id)};
-    const bool sent = send_step(s, q, next_message);
-    free(subject.ptr);
-    return sent;
+    return send_step(s, q, next_message);
 }
 
 static bool on_mapped_id(struct sweep *s, struct mqtt_js_response *answer)

@@ -82,7 +82,7 @@ void consumer_state_encode(const struct consumer_state *s, int64_t now, struct b
         buf_u8(out, FILTERS_TAG);
         buf_uv(out, s->filters);
     }
-    struct byte_buf remarks = {0};
+    SCOPED_BUF remarks = {0};
     remarks_write(&s->remarks, &remarks);
     if (remarks.len > 0) {
         buf_u8(out, REMARKS_TAG);
@@ -90,7 +90,6 @@ void consumer_state_encode(const struct consumer_state *s, int64_t now, struct b
         buf_slice(out, buf_view(&remarks));
     }
     out->failed |= remarks.failed;
-    buf_free(&remarks);
 }
 
 static bool decode_pending(struct consumer_state *s, struct byte_reader *r, unsigned version, uint64_t count)

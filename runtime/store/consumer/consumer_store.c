@@ -154,7 +154,7 @@ static bool needs_checkpoint(const struct consumer_store *c)
 
 static void add_state(struct consumer_store *c, struct storage_edits *edits, bool checkpoint)
 {
-    struct byte_buf file = {0}, record = {0};
+    SCOPED_BUF file = {0}, record = {0};
     uint64_t at = checkpoint ? 0 : c->log.size;
     if (checkpoint) {
         state_log_begin(&c->log, &c->host, key_of(c), &c->state, c->now, &file, &record);
@@ -169,8 +169,6 @@ static void add_state(struct consumer_store *c, struct storage_edits *edits, boo
     if (checkpoint || c->log_since == STORE_TIME_NONE)
         c->log_since = checkpoint ? STORE_TIME_NONE : c->now;
     buf_free(&c->changed);
-    buf_free(&file);
-    buf_free(&record);
 }
 
 /* Gathers all that is not durable. meta.inf comes last, because it is what makes the directory a consumer. */
@@ -325,7 +323,7 @@ static enum store_rc convert(struct consumer_store *c, slice json)
 {
     char context[1024];
     struct hash_key sum = sum_key(c);
-    struct byte_buf plain = {0};
+    SCOPED_BUF plain = {0};
     consumer_state_encode(&c->state, c->now, &plain);
     slice state = buf_view(&plain);
     enum store_rc rc =
@@ -337,7 +335,6 @@ static enum store_rc convert(struct consumer_store *c, slice json)
     c->log.size = 0;
     c->version = VERSION_UNKNOWN;
     note_all(c); /* A checkpoint replaces the log, which is plain or under the old key. */
-    buf_free(&plain);
     return rc;
 }
 

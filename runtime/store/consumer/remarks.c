@@ -1,6 +1,7 @@
 /* For a text remark, the seqmap entry has the text's address in `a` and its length in `b`. */
 #include "store/consumer/remarks.h"
 
+#include "base/array.h"
 #include "base/must.h"
 
 static bool is_text(enum remark_kind kind)
@@ -70,7 +71,7 @@ void remarks_end(struct remarks *t, uint64_t first, uint64_t last, const struct 
     const struct seqmap_entry *e;
     static const enum remark_kind kinds[] = {REMARK_QUEUED, REMARK_DELAYED, REMARK_REASON, REMARK_REDRIVEN,
                                              REMARK_WAITED, REMARK_UNSENT,  REMARK_GONE,   REMARK_KEY};
-    for (size_t i = 0; t->by_kind != NULL && i < sizeof kinds / sizeof kinds[0]; i++) {
+    for (size_t i = 0; t->by_kind != NULL && i < countof(kinds); i++) {
         enum remark_kind kind = kinds[i];
         for (uint64_t seq = first - 1;
              (e = seqmap_after(&t->by_kind[kind], seq)) != NULL && e->key <= last;) {

@@ -1,5 +1,6 @@
 #include "store/consumer/state_log.h"
 
+#include "base/array.h"
 #include "base/duration.h"
 #include "store/files.h"
 #include "store/format/hash.h"
@@ -63,7 +64,7 @@ void state_log_begin_next(struct state_log *log, const struct store_host *host, 
                           struct byte_buf *out)
 {
     uint8_t head[VERSIONS_SIZE];
-    struct byte_buf state = {0};
+    SCOPED_BUF state = {0};
     put_u64(head, versions[0]);
     put_u64(head + sizeof(uint64_t), versions[1]);
     consumer_state_encode(s, now, &state);
@@ -71,7 +72,6 @@ void state_log_begin_next(struct state_log *log, const struct store_host *host, 
     *log = (struct state_log){0};
     put_record(log, slice_make(head, sizeof head), buf_view(&state), out);
     out->failed |= state.failed;
-    buf_free(&state);
 }
 
 /* Returns the sequence up to which the map is empty. */
@@ -119,13 +119,13 @@ static void put_carriers(const struct byte_buf *remarks, struct byte_buf *out)
 void state_log_add(struct state_log *log, const struct store_host *host, const struct crypt_key *key,
                    const struct consumer_state *s, const slice *changed, struct byte_buf *out)
 {
-    struct byte_buf body = {0}, remarks = {0};
+    SCOPED_BUF body = {0}, remarks = {0};
     uint64_t pending = changed != NULL ? empty_through(&s->pending) : UINT64_MAX;
     uint64_t redelivered = changed != NULL ? empty_through(&s->redelivered) : UINT64_MAX;
     const uint64_t head[] = {s->floor.consumer,   s->floor.stream,  s->delivered.consumer,
                              s->delivered.stream, s->lasts_through, s->skipped_through,
                              s->filters,          pending + 1,      redelivered + 1};
-    for (size_t i = 0; i < sizeof head / sizeof head[0]; i++)
+    for (size_t i = 0; i < countof(head); i++)
         buf_uv(&body, head[i]);
     if (changed == NULL) {
         put_all_entries(s, &body);
@@ -144,11 +144,9 @@ void state_log_add(struct state_log *log, const struct store_host *host, const s
         }
     }
     put_carriers(&remarks, &body);
-    buf_free(&remarks);
     seal(host, key, &body);
     put_record(log, SLICE_EMPTY, buf_view(&body), out);
     out->failed |= body.failed;
-    buf_free(&body);
 }
 
 /* ---- reading ---- */
@@ -190,14 +188,14 @@ static enum store_rc apply_changes(struct consumer_state *s, slice body)
                               &s->delivered.stream, &s->lasts_through, &s->skipped_through,
                               &s->filters};
     uint64_t delivered = s->delivered.stream;
-    for (size_t i = 0; i < sizeof head / sizeof head[0]; i++)
+    for (size_t i = 0; i < countof(head); i++)
         *head[i] = take_uv(&r);
     /* The consumer was reset. That record repeats the remarks that still hold, unless 0.3.0 wrote it. */
     if (s->delivered.stream < delivered)
         remarks_free(&s->remarks);
     seqmap_remove_upto(&s->pending, take_uv(&r) - 1);
     seqmap_remove_upto(&s->redelivered, take_uv(&r) - 1);
-    struct byte_buf remarks = {0};
+    SCOPED_BUF remarks = {0};
     enum store_rc rc = STORE_OK;
     remarks_end(&s->remarks, 1, empty_through(&s->pending), &s->pending);
     while (rc == STORE_OK && !r.bad && reader_left(&r) > 0) {
@@ -212,19 +210,17 @@ static enum store_rc apply_changes(struct consumer_state *s, slice body)
     }
     if (rc == STORE_OK)
         rc = remarks.failed ? STORE_NO_MEMORY : remarks_read(&s->remarks, buf_view(&remarks));
-    buf_free(&remarks);
     return rc == STORE_OK && r.bad ? STORE_BAD_STATE : rc;
 }
 
 static enum store_rc decode(const struct crypt_key *key, slice bytes, struct consumer_state *s, char why[64])
 {
-    struct byte_buf plain = {0};
+    SCOPED_BUF plain = {0};
     enum store_rc rc = STORE_BAD_STATE;
     snprintf(why, 64, "%s", CONSUMER_STATE_CORRUPT);
     if (key == NULL || crypt_open(key, bytes, &plain))
         rc = consumer_state_decode(s, key == NULL ? bytes : buf_view(&plain), why, 64);
     rc = plain.failed ? STORE_NO_MEMORY : rc;
-    buf_free(&plain);
     return rc;
 }
 
@@ -234,12 +230,11 @@ static enum store_rc read_log(const struct crypt_key *key, slice log, slice copy
 {
     enum store_rc rc = decode(key, copy, s, found->why);
     for (slice body; rc == STORE_OK && next_record(&found->log, log, &body);) {
-        struct byte_buf plain = {0};
+        SCOPED_BUF plain = {0};
         if (key != NULL && !crypt_open(key, body, &plain))
             rc = plain.failed ? STORE_NO_MEMORY : STORE_BAD_STATE;
         else
             rc = apply_changes(s, key != NULL ? buf_view(&plain) : body);
-        buf_free(&plain);
         found->has_news = true;
     }
     consumer_state_recount(s);

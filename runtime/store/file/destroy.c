@@ -142,11 +142,10 @@ static enum store_rc remove_by_journal(struct file_store *fs, struct removal_job
     return rc;
 }
 
-enum store_rc fs_destroy(struct store *s, size_t budget, struct store_cursor *c)
+enum store_rc fs_destroy(struct store *s, size_t budget, struct store_cursor *)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     struct file_store *fs = fs_of(s);
-    (void)c;
     if (!fs->closed) {
         bool is_quick = budget == STORE_AT_ONCE && fs_unlink_batch(fs) == fs->block_count;
         struct removal_job *r = is_quick ? prepare_removal(fs) : NULL;

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <sodium.h>
+#include <stdckdint.h>
 #include <stdio.h>
 
 #define CREATION_BYTES (32u << 10) /* for a new store's directories, files and pages of the journal */
@@ -473,11 +474,10 @@ enum store_rc file_store_open(const struct file_store_options *o, struct store *
     return STORE_OK;
 }
 
-static enum store_rc fs_close(struct store *s, int64_t now)
+static enum store_rc fs_close(struct store *s, int64_t)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     struct file_store *fs = fs_of(s);
-    (void)now;
     /* Unless the server stops, the store also leaves the journal, which its next opener would not read. */
     enum store_rc rc = fs->failed != STORE_OK ? fs->failed
                        : fs_shares_stop(fs)   ? fs_sync_now(s)
@@ -578,7 +578,7 @@ uint64_t file_store_block_size(const struct file_store_sizing *z)
         uint64_t subject = z->longest_literal > 0 ? z->longest_literal : 256;
         uint64_t msg = 34 + subject + (uint64_t)(z->max_payload > 0 ? z->max_payload : 1 << 20);
         uint64_t total;
-        if (__builtin_mul_overflow((uint64_t)z->max_msgs, msg, &total))
+        if (ckd_mul(&total, (uint64_t)z->max_msgs, msg))
             total = UINT64_MAX;
         return from_estimate(total);
     }

@@ -132,7 +132,7 @@ enum store_rc summary_open(struct summary_source source, uint64_t size, const st
     const struct summary_section ends[] = {{.at = SUMMARY_PREFIX_SIZE},
                                            {.at = SUMMARY_PREFIX_SIZE + head_size}};
     struct summary_keys salted = summary_salted(keys, prefix + SUMMARY_SALT_AT);
-    struct byte_buf head = {0};
+    SCOPED_BUF head = {0};
     rc = read_sections(&salted, source, ends, 1, &head);
     if (rc == STORE_OK)
         rc = adopt_head(&head, ends[1].at, size, out);
@@ -141,7 +141,6 @@ enum store_rc summary_open(struct summary_source source, uint64_t size, const st
         hash_sum(&salted.hash, slice_make(prefix, SUMMARY_MARK_AT), (*out)->mark);
         (*out)->is_marked = memcmp((*out)->mark, prefix + SUMMARY_MARK_AT, STORE_SUM_SIZE) == 0;
     }
-    buf_free(&head);
     crypt_forget(&salted.crypt);
     return rc;
 }
@@ -160,7 +159,7 @@ void summary_free(struct summary *s)
 enum store_rc summary_read_list(const struct summary *s, struct summary_source source, enum summary_list list,
                                 summary_pair_fn fn, void *ctx)
 {
-    struct byte_buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     enum store_rc rc = read_sections(&s->keys, source, &s->sections[list], 1, &bytes);
     struct byte_reader r = byte_reader_of(buf_view(&bytes));
     for (uint64_t a = 0, distance = 0; rc == STORE_OK && reader_left(&r) > 0;) {
@@ -168,7 +167,6 @@ enum store_rc summary_read_list(const struct summary *s, struct summary_source s
         distance += (uint64_t)take_sv(&r);
         rc = r.bad ? STORE_CORRUPT : fn(ctx, a, a + distance);
     }
-    buf_free(&bytes);
     return rc;
 }
 

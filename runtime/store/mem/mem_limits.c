@@ -307,10 +307,9 @@ static enum store_rc set_limits(struct mem_store *ms, const struct store_limits 
     return l->allow_ttl && (!old.allow_ttl || waited) ? collect_ttls(ms) : STORE_OK;
 }
 
-enum store_rc mem_update(struct store *s, const struct store_limits *l, slice meta, int64_t now,
-                         size_t budget, struct store_cursor *c)
+enum store_rc mem_update(struct store *s, const struct store_limits *l, slice, int64_t now, size_t budget,
+                         struct store_cursor *c)
 {
-    (void)meta;
     struct mem_store *ms = mem_of(s);
     int64_t due = STORE_TIME_NONE;
     enum store_rc rc = c->count++ == 0 ? set_limits(ms, l) : STORE_OK;

@@ -79,17 +79,15 @@ struct count {
     uint64_t n;
 };
 
-static bool count_last(void *ctx, slice subject, struct subject_entry *e)
+static bool count_last(void *ctx, slice, struct subject_entry *e)
 {
-    (void)subject;
     struct count *c = ctx;
     c->n += e->last >= c->from;
     return true;
 }
 
-static bool count_subject(void *ctx, slice subject, struct subject_entry *e)
+static bool count_subject(void *ctx, slice, struct subject_entry *e)
 {
-    (void)subject;
     struct count *c = ctx;
     if (e->first >= c->from)
         c->n += e->msgs;
@@ -225,9 +223,8 @@ struct lasts {
     bool failed;
 };
 
-static bool note_last(void *ctx, slice subject, struct subject_entry *e)
+static bool note_last(void *ctx, slice, struct subject_entry *e)
 {
-    (void)subject;
     struct lasts *l = ctx;
     uint64_t seq = e->last <= l->max_seq ? e->last : mem_split_at(l->ms, e, l->max_seq + 1).before;
     if (seq == 0)

@@ -120,9 +120,8 @@ struct nearest {
     uint64_t seq; /* the best yet; 0: none */
 };
 
-static bool nearest_above(void *ctx, slice subject, struct subject_entry *e)
+static bool nearest_above(void *ctx, slice, struct subject_entry *e)
 {
-    (void)subject;
     struct nearest *n = ctx;
     if (e->last < n->from || (n->seq != 0 && e->first >= n->seq))
         return true;
@@ -132,9 +131,8 @@ static bool nearest_above(void *ctx, slice subject, struct subject_entry *e)
     return true;
 }
 
-static bool nearest_below(void *ctx, slice subject, struct subject_entry *e)
+static bool nearest_below(void *ctx, slice, struct subject_entry *e)
 {
-    (void)subject;
     struct nearest *n = ctx;
     if (e->first > n->from || e->last <= n->seq)
         return true;

@@ -248,7 +248,7 @@ enum store_rc mem_purge(struct store *s, slice filter, uint64_t below, uint64_t 
     return rc;
 }
 
-enum store_rc mem_truncate(struct store *s, uint64_t last, int64_t now, size_t budget, struct store_cursor *c)
+enum store_rc mem_truncate(struct store *s, uint64_t last, int64_t now, size_t budget, struct store_cursor *)
 {
     struct mem_store *ms = mem_of(s);
     mem_finish_limits(ms);
@@ -256,7 +256,6 @@ enum store_rc mem_truncate(struct store *s, uint64_t last, int64_t now, size_t b
     struct tally t = {.ms = ms};
     enum store_rc rc = STORE_OK;
     uint64_t seq;
-    (void)c;
     if (last > ms->last)
         return STORE_INVALID;
     while (rc == STORE_OK && pages_prev(&ms->pages, ms->last, &seq) && seq > last) {

@@ -61,9 +61,8 @@ static enum store_rc check_append(struct mem_store *ms, const struct store_appen
     return size > STORE_RECORD_MAX || a->subject.len > STORE_SUBJECT_MAX ? STORE_TOO_LARGE : STORE_OK;
 }
 
-static enum store_rc mem_append(struct store *s, const struct store_append *a, int64_t now, uint64_t *out)
+static enum store_rc mem_append(struct store *s, const struct store_append *a, int64_t, uint64_t *out)
 {
-    (void)now;
     struct mem_store *ms = mem_of(s);
     mem_finish_limits(ms);
     uint64_t size = (uint64_t)a->subject.len + a->hdr.len + a->data.len + MEM_OVERHEAD, seq = ms->last + 1;
@@ -119,19 +118,13 @@ static enum store_rc mem_skip(struct store *s, uint64_t first, uint64_t count, b
 
 /* ---- what needs a disk elsewhere ---- */
 
-static enum store_rc mem_repair(struct store *s, const struct store_msg *m)
+static enum store_rc mem_repair(struct store *, const struct store_msg *)
 {
-    (void)s;
-    (void)m;
     return STORE_INVALID; /* nothing is ever lost here */
 }
 
-static enum store_rc mem_lost(struct store *s, struct store_lost *out, size_t max, size_t *count,
-                              uint64_t *bytes)
+static enum store_rc mem_lost(struct store *, struct store_lost *, size_t, size_t *count, uint64_t *bytes)
 {
-    (void)s;
-    (void)out;
-    (void)max;
     *count = 0;
     *bytes = 0;
     return STORE_OK;
@@ -155,10 +148,8 @@ static enum store_rc mem_commit(struct store *s)
     return STORE_OK;
 }
 
-static enum store_rc mem_maintain(struct store *s, int64_t now)
+static enum store_rc mem_maintain(struct store *, int64_t)
 {
-    (void)s;
-    (void)now;
     return STORE_OK;
 }
 
@@ -169,10 +160,9 @@ static void mem_utilization(struct store *s, uint64_t *total, uint64_t *live)
 
 /* ---- life ---- */
 
-static enum store_rc mem_close(struct store *s, int64_t now)
+static enum store_rc mem_close(struct store *s, int64_t)
 {
     TURN_EXEMPT(); /* A job frees a large store, unless none can run. */
-    (void)now;
     struct mem_store *ms = mem_of(s);
     work_end_all(&ms->works);
     pages_free(&ms->pages);
@@ -183,11 +173,10 @@ static enum store_rc mem_close(struct store *s, int64_t now)
     return STORE_OK;
 }
 
-static enum store_rc mem_destroy(struct store *s, size_t budget, struct store_cursor *c)
+static enum store_rc mem_destroy(struct store *s, size_t budget, struct store_cursor *)
 {
     struct mem_store *ms = mem_of(s);
     uint64_t seq;
-    (void)c;
     if (ms->msgs > 0)
         mem_report(ms, -(int64_t)ms->msgs, -(int64_t)ms->bytes, 0, SLICE_EMPTY);
     ms->msgs = ms->bytes = 0;
@@ -199,9 +188,8 @@ static enum store_rc mem_destroy(struct store *s, size_t budget, struct store_cu
     return mem_close(s, 0);
 }
 
-static void mem_status(struct store *s, struct store_status *st)
+static void mem_status(struct store *, struct store_status *st)
 {
-    (void)s;
     *st = (struct store_status){.failure = STORE_OK};
 }
 

@@ -14,10 +14,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define FLAG_SKIP                                                                   \
-    {                                                                               \
-        "skip", FLAG_TEXT, "STREAM", NULL, "leave this stream out; may be repeated" \
-    }
+#define FLAG_SKIP {"skip", FLAG_TEXT, "STREAM", NULL, "leave this stream out; may be repeated"}
 
 static const struct flag save_flags[] = {
     FLAG_SKIP,

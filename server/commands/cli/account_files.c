@@ -6,6 +6,7 @@
  *   MOVING    The new streams are being moved to the parent directory, and are read from both.
  *
  * A stream that the new backup lacks or does not continue is never removed (backup_earlier.h). */
+#include "base/array.h"
 #include "base/make_path.h"
 #include "server/commands/cli/account.h"
 #include "server/commands/cli/backup_earlier.h"
@@ -52,7 +53,7 @@ static const char *const own_files[] = {BACKUP_ARCHIVE_NAME,
                                         BACKUP_METADATA BACKUP_PARTIAL,
                                         RECORD,
                                         BACKUP_METADATA};
-enum { OWN_FILES = sizeof own_files / sizeof own_files[0] };
+enum { OWN_FILES = countof(own_files) };
 
 static void check_removable(const char *stream)
 {

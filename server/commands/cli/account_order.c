@@ -8,6 +8,7 @@
  *
  * Ranks decide the rest. Rule 2 yields in a cycle, because a source resumes at the last common message. A
  * restore creates each origin before the streams that mirror or source it. */
+#include "base/array.h"
 #include "server/commands/cli/account.h"
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/json.h"
@@ -68,7 +69,7 @@ static unsigned backup_rank(const struct account_stream *s)
 {
     static const char *const prefixes[] = {"KV_",          "OBJ_",      "$MQTT_sess",
                                            "$MQTT_qos2in", "$MQTT_out", "$MQTT_"};
-    for (unsigned i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+    for (unsigned i = 0; i < countof(prefixes); i++) {
         if (slice_starts(slice_str(s->name), slice_str(prefixes[i])))
             return i + 2;
     }

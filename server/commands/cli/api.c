@@ -1,5 +1,6 @@
 #include "server/commands/cli/api.h"
 
+#include "base/array.h"
 #include "server/commands/cli/declare/config.h"
 #include "server/commands/cli/json.h"
 #include "server/commands/cli/output.h"
@@ -33,7 +34,7 @@ static bool is_read_only_request(slice suffix)
     static const char *const reads[] = {"INFO",           "STREAM.INFO.",    "STREAM.LIST",
                                         "STREAM.NAMES",   "STREAM.MSG.GET.", "CONSUMER.INFO.",
                                         "CONSUMER.NAMES."};
-    for (size_t i = 0; i < sizeof reads / sizeof reads[0]; i++) {
+    for (size_t i = 0; i < countof(reads); i++) {
         if (slice_starts(suffix, slice_str(reads[i])))
             return true;
     }

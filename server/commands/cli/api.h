@@ -6,6 +6,7 @@
 #define SERVER_CLI_API_H
 
 #include "server/commands/cli/connection.h"
+#include <stdckdint.h>
 
 enum {
     API_STREAM_NOT_FOUND = 10059,
@@ -79,7 +80,7 @@ slice api_try_put_consumer(const char *stream, const char *name, slice config, c
 static inline int64_t api_sum(int64_t a, int64_t b)
 {
     int64_t sum;
-    return !__builtin_add_overflow(a, b, &sum) ? sum : b < 0 ? INT64_MIN : INT64_MAX;
+    return !ckd_add(&sum, a, b) ? sum : b < 0 ? INT64_MIN : INT64_MAX;
 }
 
 #endif

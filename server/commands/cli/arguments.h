@@ -32,22 +32,11 @@ struct flag {
     const char *help;
 };
 
-#define FLAG_FORCE                                             \
-    {                                                          \
-        "force f", FLAG_SWITCH, NULL, NULL, "do not ask first" \
-    }
-#define FLAG_JSON                                       \
-    {                                                   \
-        "json j", FLAG_SWITCH, NULL, NULL, "print JSON" \
-    }
-#define FLAG_PROGRESS                                                                                       \
-    {                                                                                                       \
-        "progress", FLAG_SWITCH, NULL, NULL, "show progress on a terminal (on; --no-progress turns it off)" \
-    }
-#define FLAGS_END                           \
-    {                                       \
-        NULL, FLAG_SWITCH, NULL, NULL, NULL \
-    }
+#define FLAG_FORCE {"force f", FLAG_SWITCH, NULL, NULL, "do not ask first"}
+#define FLAG_JSON  {"json j", FLAG_SWITCH, NULL, NULL, "print JSON"}
+#define FLAG_PROGRESS \
+    {"progress", FLAG_SWITCH, NULL, NULL, "show progress on a terminal (on; --no-progress turns it off)"}
+#define FLAGS_END {NULL, FLAG_SWITCH, NULL, NULL, NULL}
 
 struct command {
     const char *names;    /* the name and its aliases */

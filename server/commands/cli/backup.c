@@ -31,11 +31,8 @@ enum { CHUNK_FIRST = 4 << 10, API_NO_MEMORY = 10028, API_NO_STORAGE = 10047 };
 #define INTEREST_TIME (4 * NS_PER_SECOND)
 #define POLL_PAUSE    (NS_PER_SECOND / 10)
 
-#define FLAG_CHUNK_SIZE                                                   \
-    {                                                                     \
-        "chunk-size", FLAG_SIZE, "BYTES", NULL,                           \
-            "the largest message of the transfer (128KB, or max_payload)" \
-    }
+#define FLAG_CHUNK_SIZE \
+    {"chunk-size", FLAG_SIZE, "BYTES", NULL, "the largest message of the transfer (128KB, or max_payload)"}
 #define CHUNK_ADVICE "if a link has a payload or rate limit, lower --chunk-size"
 
 const struct flag backup_flags[] = {
@@ -174,9 +171,8 @@ static enum store_rc note_message(void *backup, const struct store_msg *m)
 
 /* Checks that the bytes are a tar archive of files. The backup reader assumes tar for any content that it
  * does not recognize. */
-static enum store_rc check_tar(void *backup, slice bytes)
+static enum store_rc check_tar(void *, slice bytes)
 {
-    (void)backup;
     return tar_feed(&tar, bytes);
 }
 

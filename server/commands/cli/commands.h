@@ -4,10 +4,7 @@
 
 #include "server/commands/cli/arguments.h"
 
-#define COMMANDS_END                             \
-    {                                            \
-        NULL, NULL, NULL, NULL, NULL, NULL, NULL \
-    }
+#define COMMANDS_END {NULL, NULL, NULL, NULL, NULL, NULL, NULL}
 
 /* messaging.c */
 extern const struct flag pub_flags[], sub_flags[], request_flags[], reply_flags[];

@@ -1,5 +1,6 @@
 /* midge completion: prints the shells' scripts (cmake/package/), and the candidate words that those scripts
  * request. */
+#include "base/array.h"
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/bucket.h"
 #include "server/commands/cli/commands.h"
@@ -33,7 +34,7 @@ static void run_fish(void)
 static const struct flag *flag_of(const struct command *c, const char *word)
 {
     const struct flag *tables[] = {c->flags, c->more_flags, connection_flags};
-    for (size_t t = 0; t < sizeof tables / sizeof tables[0]; t++) {
+    for (size_t t = 0; t < countof(tables); t++) {
         for (const struct flag *f = tables[t]; f != NULL && f->names != NULL; f++) {
             if (names_have(f->names, slice_str(word + strspn(word, "-"))))
                 return f;

@@ -1,4 +1,5 @@
 /* midge consumer: creating, showing, changing and deleting consumers, and taking their messages. */
+#include "base/array.h"
 #include "jetstream/config/errors.h"
 #include "jetstream/config/js_time.h"
 #include "jetstream/config/metadata.h"
@@ -131,7 +132,7 @@ static slice with_start(slice config, const char *start)
     int64_t ns;
     long long seq = strtoll(start, &end, 10);
     config = json_set(json_set(config, "opt_start_seq", SLICE_EMPTY), "opt_start_time", SLICE_EMPTY);
-    for (size_t i = 0; i < sizeof policies / sizeof policies[0]; i++) {
+    for (size_t i = 0; i < countof(policies); i++) {
         if (strcmp(start, policies[i][0]) == 0)
             return json_set(config, "deliver_policy", json_of_text(slice_str(policies[i][1])));
     }

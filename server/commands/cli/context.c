@@ -1,4 +1,5 @@
 /* midge context: saved servers and logins, in the files of the `nats` tool. settings.c reads them. */
+#include "base/array.h"
 #include "server/commands/cli/commands.h"
 #include "server/commands/cli/dial_private.h"
 #include "server/commands/cli/files.h"
@@ -43,7 +44,7 @@ static const struct member {
     {"js-api-prefix", NULL, "jetstream_api_prefix", "JetStream prefix", PLAIN, false},
     {"inbox-prefix", NULL, "inbox_prefix", "Inbox prefix", PLAIN, false},
 };
-enum { MEMBERS = sizeof members / sizeof members[0] };
+enum { MEMBERS = countof(members) };
 
 static const char *path_of(const char *name)
 {
@@ -172,7 +173,7 @@ static slice without_old_login(slice context)
         {is_set("creds"), "user_jwt"},
         {is_set("creds") || is_set("nkey") || is_set("seed"), "nkey user_seed"},
     };
-    for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
+    for (size_t i = 0; i < countof(rules); i++) {
         for (slice keys = slice_str(rules[i].keys); rules[i].applies && keys.len > 0;)
             context = json_set(context, cli_str(cli_split(&keys, ' ')), SLICE_EMPTY);
         context = rules[i].applies ? without_login_in_url(context) : context;

@@ -1,4 +1,5 @@
 /* midge events: prints the advisories of servers and of JetStream. */
+#include "base/array.h"
 #include "server/commands/cli/commands.h"
 #include "server/commands/cli/connection.h"
 #include "server/commands/cli/json.h"
@@ -32,7 +33,7 @@ static void subscribe(void)
     size_t count = 0;
     for (const char *text; (text = flag_text_at("subjects", count)) != NULL; count++)
         connection_subscribe(connection_subject(text, true), NULL);
-    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+    for (size_t i = 0; i < countof(kinds); i++) {
         if (flag_number(kinds[i].flag, kinds[i].by_default || flag_on("all")) != 0) {
             connection_subscribe(slice_str(kinds[i].subject), NULL);
             count++;
@@ -61,7 +62,7 @@ static void print_event(const struct nats_message *m)
     /* Every API request has an audit event, which is shortened because its full reply would bury the other
      * events. */
     bool is_brief = flag_on("short") || (last != NULL && strcmp(last, ".api_audit") == 0 && !flag_on("all"));
-    for (size_t i = 0; is_brief && i < sizeof brief / sizeof brief[0]; i++) {
+    for (size_t i = 0; is_brief && i < countof(brief); i++) {
         slice value = json_get(m->payload, brief[i]);
         if (value.len > 0)
             line = cli_format("%.*s %s=%.*s", CLI_S(line), brief[i], CLI_S(text_of(value)));

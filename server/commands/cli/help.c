@@ -1,5 +1,6 @@
 #include "server/commands/cli/help.h"
 
+#include "base/array.h"
 #include "server/commands/cli/man_notes.h"
 
 enum { HELP_COLUMN = 30 };
@@ -92,7 +93,7 @@ static const char *man_table(const struct flag *table, const char *path, const c
         struct printed *next;
         const struct flag *table;
         const char *path;
-    } * all;
+    } *all;
     size_t count = 0;
     while (table != NULL && table[count].names != NULL)
         count++;
@@ -138,7 +139,7 @@ void help_print_man_page(const struct command *top, const struct flag *common)
     puts(".SH COMMANDS");
     man_commands(top->commands, top->names);
     puts(".SH NOTES");
-    for (size_t i = 0; i < sizeof man_notes / sizeof man_notes[0]; i++) {
+    for (size_t i = 0; i < countof(man_notes); i++) {
         if (man_notes[i].title != NULL)
             roff_line(".SS ", slice_str(man_notes[i].title));
         else

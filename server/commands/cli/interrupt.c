@@ -1,5 +1,6 @@
 #include "server/commands/cli/interrupt.h"
 
+#include "base/array.h"
 #include "server/commands/cli/output.h"
 
 #include <signal.h>
@@ -17,7 +18,7 @@ void interrupt_undo_with(void (*undo)(void))
 {
     static const int numbers[] = {SIGINT, SIGTERM, SIGHUP, SIGPIPE};
     pending_undo = undo;
-    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+    for (size_t i = 0; i < countof(numbers); i++) {
         struct sigaction before, now = {.sa_handler = undo != NULL ? on_signal : SIG_DFL};
         /* A signal that is ignored, as under nohup, stays ignored. */
         if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)

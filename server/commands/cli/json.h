@@ -70,7 +70,7 @@ slice json_list_end_object(const struct json_list *);
 struct json_index {
     struct json_member {
         slice key, value;
-    } * members;
+    } *members;
     size_t count;
 };
 

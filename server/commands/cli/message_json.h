@@ -6,10 +6,7 @@
 
 #include <midge/ack.h>
 
-#define FLAG_JSON_LINES                                                            \
-    {                                                                              \
-        "json j", FLAG_SWITCH, NULL, NULL, "print a line of JSON for each message" \
-    }
+#define FLAG_JSON_LINES {"json j", FLAG_SWITCH, NULL, NULL, "print a line of JSON for each message"}
 
 /* Returns the message as an object with the members of a stored message, and with `headers` and `text`, which
  * need no decoding. `payload` replaces the message's own. `place` is NULL unless a consumer has delivered it.

@@ -1,4 +1,5 @@
 /* midge pub, sub, request and reply. */
+#include "base/array.h"
 #include "base/time_text.h"
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/commands.h"
@@ -17,10 +18,7 @@
 
 enum { FLUSH_EVERY = 4096, STATUS_FIRST_ERROR = 400 };
 
-#define FLAG_RAW                                                           \
-    {                                                                      \
-        "raw r", FLAG_SWITCH, NULL, NULL, "print only payloads, unescaped" \
-    }
+#define FLAG_RAW {"raw r", FLAG_SWITCH, NULL, NULL, "print only payloads, unescaped"}
 
 const struct flag pub_flags[] = {
     FLAG_HEADER,
@@ -215,7 +213,7 @@ static const char *chosen_start(void)
                                             {"start-sequence", "by_start_sequence"},
                                             {"since", "by_start_time"}};
     const char *const *chosen = NULL;
-    for (size_t i = 0; i < sizeof starts / sizeof starts[0]; i++) {
+    for (size_t i = 0; i < countof(starts); i++) {
         if (flag_on(starts[i][0]) && chosen != NULL)
             cli_fail(CLI_USAGE, "--%s and --%s exclude each other", chosen[0], starts[i][0]);
         chosen = flag_on(starts[i][0]) ? starts[i] : chosen;

@@ -7,10 +7,8 @@
 
 #include <midge/slice.h>
 
-#define PIN_FLAG                                                                                          \
-    {                                                                                                     \
-        "pin", FLAG_SWITCH, NULL, NULL, "set midge.pin (--no-pin: updates remove the settings they omit)" \
-    }
+#define PIN_FLAG \
+    {"pin", FLAG_SWITCH, NULL, NULL, "set midge.pin (--no-pin: updates remove the settings they omit)"}
 
 /* Returns the key of a setting that `after` adds or changes, or an empty slice. */
 slice metadata_first_new_setting(slice before, slice after);

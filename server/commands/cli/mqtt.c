@@ -80,10 +80,7 @@ static bool next_subject(struct subjects *w)
     return true;
 }
 
-#define ALL_QUEUES                                            \
-    {                                                         \
-        .stream = QUEUES_STREAM, .filter = QUEUES_ENTRIES "*" \
-    }
+#define ALL_QUEUES {.stream = QUEUES_STREAM, .filter = QUEUES_ENTRIES "*"}
 
 /* Removes the last token and its dot from the subject, and returns the token. */
 static slice take_last_token(slice *subject)

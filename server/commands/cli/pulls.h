@@ -7,10 +7,7 @@
 
 #include "server/commands/cli/connection.h"
 
-#define FLAG_GROUP                                                                                \
-    {                                                                                             \
-        "group", FLAG_TEXT, "NAME", "group", "pull in this priority group (the consumer's first)" \
-    }
+#define FLAG_GROUP {"group", FLAG_TEXT, "NAME", "group", "pull in this priority group (the consumer's first)"}
 
 struct puller {
     slice config; /* the consumer's, as JSON */

@@ -1,5 +1,6 @@
 #include "server/commands/cli/replaced.h"
 
+#include "base/array.h"
 #include "base/s2.h"
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/files.h"
@@ -47,8 +48,7 @@ static const char *choose_directory(const char *beside, int64_t bytes)
     const char *parents[] = {beside != NULL ? path_in(beside, "..") : NULL, settings_variable("TMPDIR"),
                              "/var/tmp", "/tmp", "."};
     const char *directory = directory_in(flag_text("keep-in"), bytes);
-    for (size_t i = 0; directory == NULL && !flag_given("keep-in") && i < sizeof parents / sizeof parents[0];
-         i++)
+    for (size_t i = 0; directory == NULL && !flag_given("keep-in") && i < countof(parents); i++)
         directory = directory_in(parents[i], bytes);
     if (directory == NULL)
         cli_fail(CLI_FAILED,

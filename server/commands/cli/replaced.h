@@ -8,15 +8,10 @@
 
 #include "server/commands/cli/account.h"
 
-#define FLAG_KEEP                                                                                       \
-    {                                                                                                   \
-        "keep", FLAG_SWITCH, NULL, NULL,                                                                \
-            "with --replace, save the old streams until the new ones work (on; --no-keep turns it off)" \
-    }
-#define FLAG_KEEP_IN                                                                         \
-    {                                                                                        \
-        "keep-in", FLAG_TEXT, "DIRECTORY", NULL, "... in this directory (one that has room)" \
-    }
+#define FLAG_KEEP                     \
+    {"keep", FLAG_SWITCH, NULL, NULL, \
+     "with --replace, save the old streams until the new ones work (on; --no-keep turns it off)"}
+#define FLAG_KEEP_IN {"keep-in", FLAG_TEXT, "DIRECTORY", NULL, "... in this directory (one that has room)"}
 
 /* Returns false after --no-keep. */
 bool replaced_are_kept(void);

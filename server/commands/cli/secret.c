@@ -1,5 +1,6 @@
 #include "server/commands/cli/secret.h"
 
+#include "base/array.h"
 #include "identity/nkey_text.h"
 #include <limits.h>
 #include <midge/base64.h>
@@ -17,7 +18,7 @@ static bool starts(const char *text, const char *prefix)
 static const char *scheme_of(const char *text)
 {
     static const char *const schemes[] = {SECRET_FILE_SCHEME, "env://", "data:", "op://", "nsc://"};
-    for (size_t i = 0; i < sizeof schemes / sizeof schemes[0]; i++) {
+    for (size_t i = 0; i < countof(schemes); i++) {
         if (starts(text, schemes[i]))
             return schemes[i];
     }

@@ -1,5 +1,6 @@
 #include "server/commands/cli/settings.h"
 
+#include "base/array.h"
 #include "server/commands/cli/json.h"
 #include "server/commands/cli/secret.h"
 #include "server/commands/cli/table.h"
@@ -249,7 +250,7 @@ static void note_overrides(struct settings *s, slice context)
     slice names = SLICE_EMPTY;
     size_t count = 0;
     bool server = false;
-    for (size_t i = 0; i < sizeof all / sizeof all[0] && context.len > 0; i++) {
+    for (size_t i = 0; i < countof(all) && context.len > 0; i++) {
         slice saved = json_get_text(context, all[i].key);
         if (!is_named && (i == 0 ? saved.len == 0 : !has_login))
             continue;

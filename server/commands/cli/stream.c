@@ -1,4 +1,5 @@
 /* midge stream: creating, showing, changing and deleting streams. backup.c has backups. */
+#include "base/array.h"
 #include "jetstream/config/tier_settings.h"
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/commands.h"
@@ -131,7 +132,7 @@ static slice with_tier(slice config)
     if (flag_on("tier") &&
         json_get_key(json_get(config, "metadata"), SLICE_LIT("midge.tier.upload_interval")).len == 0)
         config = json_set(config, keys[2].path, SLICE_LIT("\"5m\""));
-    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+    for (size_t i = 0; i < countof(keys); i++) {
         char text[CODEC_DURATION_TEXT];
         int64_t n = flag_number(keys[i].flag, -1);
         if (off && flag_given(keys[i].flag))
@@ -281,7 +282,7 @@ static slice inherited_config(slice original)
 static void warn_of_inherited_denials(const char *name, slice config)
 {
     static const char *const denials[][2] = {{"deny_delete", "deny-delete"}, {"deny_purge", "deny-purge"}};
-    for (size_t i = 0; i < sizeof denials / sizeof denials[0]; i++) {
+    for (size_t i = 0; i < countof(denials); i++) {
         if (json_get_bool(config, denials[i][0]) && !flag_given(denials[i][1]) && !flag_given("config"))
             cli_note("warning: stream %s inherits %s, which cannot be turned off; --no-%s creates it without",
                      name, denials[i][0], denials[i][1]);

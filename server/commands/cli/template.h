@@ -5,16 +5,10 @@
 
 #include "server/commands/cli/cli.h"
 
-#define FLAG_HEADER                                                                \
-    {                                                                              \
-        "header H", FLAG_TEXT, "NAME:VALUE", NULL, "add a header; may be repeated" \
-    }
+#define FLAG_HEADER {"header H", FLAG_TEXT, "NAME:VALUE", NULL, "add a header; may be repeated"}
 
-#define FLAG_TEMPLATES                                                         \
-    {                                                                          \
-        "templates", FLAG_SWITCH, NULL, NULL,                                  \
-            "fill in {{Count}} and the like (on; --no-templates turns it off)" \
-    }
+#define FLAG_TEMPLATES \
+    {"templates", FLAG_SWITCH, NULL, NULL, "fill in {{Count}} and the like (on; --no-templates turns it off)"}
 
 /* Replaces the templates for message number `n`. `request` is the value of {{Request}}, or NULL. Unknown
  * templates stay as they are. */

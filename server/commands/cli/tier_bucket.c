@@ -172,7 +172,7 @@ struct listed_checkpoint *tier_read_checkpoint(const struct tier_listing *l, con
 {
     char key[BUCKET_KEY_MAX];
     struct bucket_error e;
-    struct byte_buf object = {0};
+    SCOPED_BUF object = {0};
     struct listed_checkpoint *k = cli_alloc(sizeof *k);
     tier_key(s->prefix, o, key);
     k->object = o;
@@ -185,7 +185,6 @@ struct listed_checkpoint *tier_read_checkpoint(const struct tier_listing *l, con
             cli_str(cli_format("its checkpoint cannot be read: %s", found ? tier_stored_error(rc) : e.text));
         checkpoint_free(&k->c);
     }
-    buf_free(&object);
     collect_names(k);
     return k;
 }
@@ -329,7 +328,7 @@ const char *tier_check_segment(const struct tier_listing *l, const struct listed
 {
     char key[BUCKET_KEY_MAX];
     struct bucket_error e;
-    struct byte_buf object = {0}, part = {0};
+    SCOPED_BUF object = {0}, part = {0};
     struct segment_index x = {0};
     const struct segment_layout *layout = &s->layout;
     size_t from = whole ? 0 : layout->index_at,
@@ -354,8 +353,6 @@ const char *tier_check_segment(const struct tier_listing *l, const struct listed
     if (wrong == NULL && whole && layout->summary_len > 0 && !has_intact_summary(layout, buf_view(&object)))
         wrong = "its summary is damaged";
     index_free(&x);
-    buf_free(&object);
-    buf_free(&part);
     return wrong == NULL
                ? NULL
                : cli_str(cli_format("%s, sequences %llu to %llu: %s", key, (unsigned long long)s->first,

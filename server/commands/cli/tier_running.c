@@ -1,6 +1,7 @@
 /* The commands for a running stream, which travel in its metadata: `take-over`, `reclaim` and `skip`. */
 #include "server/commands/cli/tier_private.h"
 
+#include "base/array.h"
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/json.h"
 #include "server/commands/cli/output.h"
@@ -37,7 +38,7 @@ slice tier_without_commands(slice config)
 {
     static const char *const paths[] = {RECOVER_PATH, READ_ONLY_PATH, TAKE_OVER_PATH, RECLAIM_PATH,
                                         SKIP_PATH};
-    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++)
+    for (size_t i = 0; i < countof(paths); i++)
         config = json_set(config, paths[i], SLICE_EMPTY);
     return config;
 }
@@ -106,9 +107,8 @@ void tier_run_take_over(void)
                 name);
 }
 
-static bool has_reclaimed(const char *name, int64_t version)
+static bool has_reclaimed(const char *name, int64_t)
 {
-    (void)version;
     return json_get_int(tier_of(name), "retained_objects") == 0;
 }
 

@@ -90,7 +90,7 @@ static void print_user_permissions(const struct user_config *user, const struct 
     static const char *const names[] = {"STANDARD", "WEBSOCKET", "LEAFNODE",  "LEAFNODE_WS",
                                         "MQTT",     "MQTT_WS",   "IN_PROCESS"};
     slice types = SLICE_EMPTY;
-    for (unsigned i = 0; i < sizeof names / sizeof names[0]; i++)
+    for (unsigned i = 0; i < countof(names); i++)
         types = (user->connection_types & 1u << i) != 0 ? joined(types, ", ", slice_str(names[i])) : types;
     output_field("Account", user->account);
     output_field("May publish", allowed_by(&p->publish));

@@ -2,6 +2,7 @@
  *
  * The servers trace the message itself (delivery/msg_trace.h). What happens after a stream has stored it, and
  * what resembles its subject, comes from ordinary requests (trace_private.h). */
+#include "base/array.h"
 #include "delivery/msg_trace_request.h"
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/commands.h"
@@ -443,7 +444,7 @@ static slice notes_on(const struct trace *t, slice publish, bool was_delivered)
                                         was_delivered ? "It was published." : "Nothing was delivered.")},
     };
     struct json_list all = json_list_new();
-    for (size_t i = 0; i < sizeof notes / sizeof notes[0]; i++) {
+    for (size_t i = 0; i < countof(notes); i++) {
         if (notes[i].applies)
             json_list_add(&all, json_of_text(notes[i].text));
     }

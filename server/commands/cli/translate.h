@@ -5,11 +5,9 @@
 
 #include "server/commands/cli/cli.h"
 
-#define FLAG_TRANSLATE                                                                    \
-    {                                                                                     \
-        "translate", FLAG_TEXT, "COMMAND", NULL,                                          \
-            "print what this shell command makes of each payload; it may use {{Subject}}" \
-    }
+#define FLAG_TRANSLATE                        \
+    {"translate", FLAG_TEXT, "COMMAND", NULL, \
+     "print what this shell command makes of each payload; it may use {{Subject}}"}
 
 /* Returns the command's output, which lives in the current scope (cli.h), or without the flag the payload. If
  * the command fails, this warns and returns the payload. */

@@ -2,6 +2,7 @@
  *
  * The program's arguments are those of the command line. All that a publisher has chosen reaches it through
  * its standard input and its environment, and never through a shell. */
+#include "base/array.h"
 #include "server/commands/cli/backoff.h"
 #include "server/commands/cli/commands.h"
 #include "server/commands/cli/files.h"
@@ -114,12 +115,12 @@ static char **environment_for(const struct nats_message *m, const struct codec_a
     size_t count = 0, n = 0;
     while (environ[count] != NULL)
         count++;
-    char **all = cli_alloc((count + sizeof own / sizeof own[0] + 1) * sizeof *all);
+    char **all = cli_alloc((count + countof(own) + 1) * sizeof *all);
     for (size_t i = 0; i < count; i++) {
         if (!slice_starts(slice_str(environ[i]), SLICE_LIT("MIDGE_JOB_")))
             all[n++] = environ[i];
     }
-    for (size_t i = 0; i < sizeof own / sizeof own[0]; i++) {
+    for (size_t i = 0; i < countof(own); i++) {
         if (own[i].value.len > 0 && own[i].value.len <= VARIABLE_MAX)
             all[n++] = writable(cli_format("%s=%.*s", own[i].name, CLI_S(own[i].value)));
     }

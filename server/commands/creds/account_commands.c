@@ -1,6 +1,7 @@
 /* The commands that create, change and list accounts, and revoke what they have issued. */
 #include "server/commands/creds/commands_private.h"
 
+#include "base/array.h"
 #include "server/commands/cli/json.h"
 
 #include <limits.h>
@@ -91,7 +92,7 @@ static slice export_of(const struct call *c, const char *subject, enum claim_sha
         export = json_with(export, "token_req", SLICE_LIT("true"));
     if (response == NULL || type != CLAIM_SERVICE)
         return export;
-    for (size_t i = 0; i < sizeof responses / sizeof responses[0]; i++) {
+    for (size_t i = 0; i < countof(responses); i++) {
         if (strcasecmp(response->value, responses[i]) == 0)
             return json_with(export, "response_type", json_text(slice_str(responses[i])));
     }
@@ -129,7 +130,7 @@ static slice with_import(slice imports, slice import)
     bool renewed = false;
     for (struct json_walk w = json_walk_of(imports); json_next(&w);) {
         bool renews = token.len > 0;
-        for (size_t i = 0; i < sizeof identity / sizeof identity[0]; i++)
+        for (size_t i = 0; i < countof(identity); i++)
             renews =
                 renews && slice_eq(json_get_text(w.value, identity[i]), json_get_text(import, identity[i]));
         all = json_append(all, renews ? json_with(w.value, "token", token) : w.value);
@@ -343,9 +344,8 @@ void run_deactivate(const struct call *c)
            path_to(a.account, "account.jwt"));
 }
 
-static void list_if_account(const char *directory, const char *name)
+static void list_if_account(const char *, const char *name)
 {
-    (void)directory;
     if (exists(path_to(name, "account.jwt")))
         list_account(name);
 }

@@ -61,7 +61,7 @@ void *kept(void *memory)
     static struct keeper {
         struct keeper *next;
         void *memory;
-    } * all;
+    } *all;
     struct keeper *k = must_malloc(sizeof *k);
     *k = (struct keeper){all, memory};
     all = k;

@@ -1,4 +1,5 @@
 /* The commands `key` and `show`. */
+#include "base/array.h"
 #include "server/commands/creds/commands_private.h"
 
 #include <limits.h>
@@ -10,7 +11,7 @@ static const struct {
 } kinds[] = {{"user", CODEC_NKEY_USER},         {"account", CODEC_NKEY_ACCOUNT},
              {"operator", CODEC_NKEY_OPERATOR}, {"server", CODEC_NKEY_SERVER},
              {"curve", CODEC_NKEY_CURVE},       {"cluster", CODEC_NKEY_CLUSTER}};
-enum { KINDS = sizeof kinds / sizeof kinds[0] };
+enum { KINDS = countof(kinds) };
 
 void run_key(const struct call *c)
 {

@@ -1,6 +1,7 @@
 /* midge-creds: keys, tokens and credentials of an operator, its accounts and their users. */
 #include "server/commands/creds/commands_private.h"
 
+#include "base/array.h"
 #include "server/commands/cli/push.h"
 #include "server/config/tools.h"
 
@@ -117,7 +118,7 @@ int main(int argc, char **argv)
     }
     c.operands = argv + optind + 1;
     c.operand_count = argc - optind - 1;
-    for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
+    for (size_t i = 0; i < countof(commands); i++) {
         if (strcmp(commands[i].name, argv[optind]) != 0)
             continue;
         if (c.operand_count > commands[i].operands)

@@ -35,9 +35,8 @@ static void print_account(const char *name)
            (const char *)text.ptr);
 }
 
-static void preload_account(const char *directory, const char *name)
+static void preload_account(const char *, const char *name)
 {
-    (void)directory;
     if (exists(path_to(name, "account.jwt")))
         print_account(name);
 }
@@ -46,9 +45,8 @@ static const char *resolver_dir;
 
 /* Copies an account's JWT into the resolver's directory, unless the resolver has a JWT for it already, which
  * may be newer. */
-static void give_to_resolver(const char *directory, const char *name)
+static void give_to_resolver(const char *, const char *name)
 {
-    (void)directory;
     if (!exists(path_to(name, "account.jwt")))
         return;
     slice key = read_jwt_file(path_to(name, "account.jwt"))->subject;

@@ -189,9 +189,8 @@ static void check_owner(const char *account, const char *file)
     }
 }
 
-static void check_owners(const char *directory, const char *name)
+static void check_owners(const char *, const char *name)
 {
-    (void)directory;
     if (exists(path_to(name, "account.jwt")))
         each_name(name, check_owner);
 }

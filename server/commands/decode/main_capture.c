@@ -29,9 +29,8 @@ static const char usage[] =
 
 static volatile sig_atomic_t stop;
 
-static void on_signal(int number)
+static void on_signal(int)
 {
-    (void)number;
     stop = 1;
 }
 

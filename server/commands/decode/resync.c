@@ -1,4 +1,5 @@
 /* resync.c: finds the next message in a stream by trial parsing. */
+#include "base/array.h"
 #include "server/commands/decode/resync.h"
 
 /* Each plausible message earns points: 2 if chance would rarely produce it, and 1 if it is only a few bytes.
@@ -43,7 +44,7 @@ static int nats_points(const struct codec_event *e, slice bytes)
                                         "LS+ ",      "LS- ",     "A+ ",     "A- "};
     if (has_complete_payload(e))
         return 2;
-    for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
+    for (size_t i = 0; i < countof(forms); i++) {
         if (slice_starts(bytes, slice_str(forms[i])) && bytes.ptr[bytes.len - 2] == '\r')
             return 2;
     }
@@ -173,7 +174,7 @@ static enum verdict try_position(struct resync *r, slice bytes, size_t at)
     enum codec_protocol protocols[] = {r->protocol, CODEC_NATS, CODEC_NATS_ROUTE, CODEC_NATS_LEAF,
                                        CODEC_HTTP,  CODEC_MQTT, CODEC_WS};
     bool any = r->protocol == CODEC_NO_PROTOCOL;
-    size_t count = any ? sizeof(protocols) / sizeof(protocols[0]) : 1;
+    size_t count = any ? countof(protocols) : 1;
     slice rest = slice_from(bytes, at);
     if (any && can_begin(r, CODEC_NATS, bytes, at)) /* CONNECT and INFO name their dialect */
         protocols[0] = codec_protocol_guess(slice_first(rest, TRIAL_LINE), SLICE_EMPTY);

@@ -1,4 +1,5 @@
 /* source.c: opens an input and reads raw streams and captures; packet files are in packets.c. */
+#include "base/array.h"
 #include "server/commands/decode/source.h"
 #include "base/must.h"
 #include "server/commands/decode/packets.h"
@@ -38,7 +39,7 @@ static enum kind kind_of(const uint8_t magic[MAGIC_SIZE])
         {0xa1, 0xb2, 0x3c, 0x4d}, {0x34, 0xcd, 0xb2, 0xa1}, {0xa1, 0xb2, 0xcd, 0x34},
         {0x0a, 0x0d, 0x0d, 0x0a},
     };
-    for (size_t i = 0; i < sizeof packets / sizeof packets[0]; i++) {
+    for (size_t i = 0; i < countof(packets); i++) {
         if (memcmp(magic, packets[i], MAGIC_SIZE) == 0)
             return PACKETS;
     }

@@ -1,4 +1,5 @@
 /* bench: what a disk gives a store, in a folder that is removed again. */
+#include "base/array.h"
 #include "net/entropy.h"
 #include "server/commands/store/tool.h"
 
@@ -12,9 +13,8 @@ static double seconds(void)
     return (double)ts.tv_sec + (double)ts.tv_nsec * 1e-9;
 }
 
-static void fill(void *ctx, void *buf, size_t len)
+static void fill(void *, void *buf, size_t len)
 {
-    (void)ctx;
     entropy_fill(buf, len);
 }
 
@@ -34,7 +34,7 @@ static void report(struct run *r, const char *what, uint64_t count, double took)
     } else {
         struct codec_member m[] = {tool_text("what", slice_str(what)),
                                    tool_number("per_second", (uint64_t)rate), tool_number("count", count)};
-        tool_emit(r->tool, m, sizeof m / sizeof m[0]);
+        tool_emit(r->tool, m, countof(m));
     }
 }
 

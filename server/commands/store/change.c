@@ -2,6 +2,7 @@
  * that is set aside. */
 #include "server/commands/store/tool.h"
 
+#include "base/array.h"
 #include "jetstream/assignments/apply_logs.h"
 #include "base/terminal_text.h"
 #include "base/time_text.h"
@@ -103,14 +104,14 @@ int tool_owner(struct tool *t)
                 {"system_account", o->system_account},
                 {"former_server", o->former_server},
                 {"source", s.change.found.recorded ? SLICE_LIT("record") : SLICE_LIT("files")}};
-    struct codec_member all[sizeof rows / sizeof rows[0]];
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+    struct codec_member all[countof(rows)];
+    for (size_t i = 0; i < countof(rows); i++) {
         all[i] = tool_text(rows[i].key, rows[i].value);
         if (t->format == TOOL_TEXT && rows[i].value.len > 0)
             terminal_printf(t->out, "%-15s %.*s\n", rows[i].key, ROOT_TEXT(rows[i].value));
     }
     if (t->format != TOOL_TEXT)
-        tool_emit(t, all, sizeof all / sizeof all[0]);
+        tool_emit(t, all, countof(all));
     return end(t, &s, true);
 }
 
@@ -191,7 +192,7 @@ static void show_item(struct tool *t, const struct session *s, const struct set_
         tool_text("reason", i->reason), tool_text("time", time_text_optional(js_time_ns(i->time), time)),
         tool_number("bytes", i->bytes), tool_text("path", slice_str(path))};
     if (t->format != TOOL_TEXT)
-        tool_emit(t, all, sizeof all / sizeof all[0]);
+        tool_emit(t, all, countof(all));
     else
         terminal_printf(t->out, "%.*s  %10s  %-14.*s  %.*s > %.*s%s%.*s\n", ROOT_TEXT(i->id),
                         tool_bytes(i->bytes, size), ROOT_TEXT(i->reason), ROOT_TEXT(i->account),

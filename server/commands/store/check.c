@@ -102,9 +102,8 @@ static void add_lost(struct check *c)
     }
 }
 
-static bool add_messages(void *ctx, slice subject, const struct store_subject_state *s)
+static bool add_messages(void *ctx, slice, const struct store_subject_state *s)
 {
-    (void)subject;
     *(uint64_t *)ctx += s->msgs;
     return true;
 }

@@ -179,7 +179,7 @@ static int add_name(void *ctx, const char *name, bool is_dir)
     struct block_list *l = ctx;
     struct check *c = l->c;
     static const char *const left[] = {".blk.tmp", ".new", ".key.tmp", ".key.new", ".idx"};
-    for (size_t i = 0; i < sizeof left / sizeof left[0]; i++) {
+    for (size_t i = 0; i < countof(left); i++) {
         uint32_t number = block_number(name, left[i]);
         /* The two highest are the witness of blocks.db and the list of inherited removals. */
         if (!is_dir && number > 0 && number < UINT32_MAX - 1)
@@ -386,7 +386,7 @@ static enum side_fault next_entry(struct side_reader *r, const char *name)
 
 static void check_side_file(struct check *c, const char *path, const char *shown, const char *name)
 {
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     struct side_reader r;
     struct finding f = {.kind = FINDING_DAMAGE};
     snprintf(f.file, sizeof f.file, "%s", shown);
@@ -405,7 +405,6 @@ static void check_side_file(struct check *c, const char *path, const char *shown
     } else if (rc != STORE_NOT_FOUND) {
         check_add(c, f, "cannot be read: %s", store_rc_text(rc));
     }
-    buf_free(&file);
 }
 
 void check_side_files(struct check *c)

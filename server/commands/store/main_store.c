@@ -1,4 +1,5 @@
 /* midge-store: inspects and changes store directories, midge's and the Go server's. */
+#include "base/array.h"
 #include "server/commands/store/tool.h"
 
 #include <errno.h>
@@ -345,7 +346,7 @@ int main(int argc, char **argv)
         fputs(usage, stdout);
         return TOOL_OK;
     }
-    for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
+    for (size_t i = 0; i < countof(commands); i++) {
         if (strcmp(argv[1], commands[i].name) != 0)
             continue;
         int code = read_arguments(&t, &commands[i], argc - 1, argv + 1);

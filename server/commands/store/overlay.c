@@ -251,15 +251,13 @@ static int overlay_truncate(struct disk_file *file, uint64_t size)
     return 0;
 }
 
-static int overlay_reserve(struct disk_file *file, uint64_t size)
+static int overlay_reserve(struct disk_file *file, uint64_t)
 {
-    (void)size;
     return of_file(file)->entry == NULL ? -EBADF : 0;
 }
 
-static int overlay_sync(struct disk_file *file)
+static int overlay_sync(struct disk_file *)
 {
-    (void)file;
     return 0;
 }
 
@@ -272,9 +270,8 @@ static int overlay_file_stat(struct disk_file *file, struct disk_stat *out)
     return 0;
 }
 
-static int overlay_lock(struct disk_file *file)
+static int overlay_lock(struct disk_file *)
 {
-    (void)file;
     return 0;
 }
 
@@ -353,11 +350,8 @@ static int overlay_mkdir(struct disk *d, const char *path)
     return 0;
 }
 
-static int stop_at_first(void *ctx, const char *name, bool is_dir)
+static int stop_at_first(void *, const char *, bool)
 {
-    (void)ctx;
-    (void)name;
-    (void)is_dir;
     return -ENOTEMPTY;
 }
 
@@ -401,11 +395,10 @@ struct names {
     size_t count;
 };
 
-static int collect(void *ctx, const char *name, bool is_dir)
+static int collect(void *ctx, const char *name, bool)
 {
     struct names *n = ctx;
-    (void)is_dir;
-    if (n->count == sizeof n->list / sizeof n->list[0])
+    if (n->count == countof(n->list))
         return -E2BIG;
     n->list[n->count++] = must_strdup(name);
     return 0;
@@ -448,17 +441,14 @@ static int overlay_rename(struct disk *d, const char *from, const char *to)
     return 0;
 }
 
-static int overlay_sync_dir(struct disk *d, const char *path)
+static int overlay_sync_dir(struct disk *, const char *)
 {
-    (void)d;
-    (void)path;
     return 0;
 }
 
-static int overlay_space(struct disk *d, const char *path, uint64_t *free_bytes, uint64_t *total_bytes)
+static int overlay_space(struct disk *d, const char *, uint64_t *free_bytes, uint64_t *total_bytes)
 {
     struct overlay *o = of_disk(d);
-    (void)path;
     *free_bytes = o->limit - o->used;
     *total_bytes = o->limit;
     return 0;

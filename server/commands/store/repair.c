@@ -2,6 +2,7 @@
  *
  * The copy is written to NEW_DIR/jetstream.unfinished. Until it is complete, NEW_DIR/jetstream is a regular
  * file, so that no server starts on a part of the copy, or starts empty. */
+#include "base/array.h"
 #include "server/commands/store/tool.h"
 #include "server/commands/store/repair_meta.h"
 #include "base/terminal_text.h"
@@ -55,12 +56,11 @@ struct subject_list {
 };
 
 /* A configuration must cover what the stream holds: each first token, and all below it. */
-static bool add_subject(void *ctx, slice subject, const struct store_subject_state *s)
+static bool add_subject(void *ctx, slice subject, const struct store_subject_state *)
 {
     struct subject_list *l = ctx;
     const uint8_t *dot = memchr(slice_ptr(subject), '.', subject.len);
     slice token = dot == NULL ? subject : slice_first(subject, (size_t)(dot - subject.ptr) + 1);
-    (void)s;
     if (l->last.len > 0 && slice_eq(buf_view(&l->last), token)) /* they come in byte order */
         return true;
     uint8_t text[6 * 256 + 16];
@@ -365,7 +365,7 @@ static enum store_rc leave_unverified(const struct salvage_run *r, const char *d
 {
     static const char *const names[] = {"index.db", INVENTORY_WITNESS};
     char msgs[DISK_PATH_MAX], path[DISK_PATH_MAX];
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         int rc = files_path(msgs, dir, "msgs") && files_path(path, msgs, names[i])
                      ? disk_unlink(r->disk, path)
                      : -ENAMETOOLONG;
@@ -574,7 +574,7 @@ static void copy_unchanged_parts(struct salvage_run *r)
     char from_root[DISK_PATH_MAX], from[DISK_PATH_MAX], to[DISK_PATH_MAX];
     const struct store_root source = {.disk = r->tree->disk, .dir = from_root, .storage = r->tree->storage},
                             target = {.dir = r->root};
-    struct byte_buf accounts = {0};
+    SCOPED_BUF accounts = {0};
     enum store_rc rc = files_path(from_root, r->tool->tree.dir, "jetstream")
                            ? account_dirs_list(&source, &accounts)
                            : STORE_INVALID;
@@ -584,13 +584,12 @@ static void copy_unchanged_parts(struct salvage_run *r)
         /* Files without the journal's entries would hide that a vote or an acknowledgement is lost. */
         bool replayed = check(files_errno(root_replay_groups(&source, slice_str(name))), name);
         r->tool->damage |= !replayed;
-        for (size_t p = replayed ? 0 : 1; p < sizeof parts / sizeof parts[0]; p++) {
+        for (size_t p = replayed ? 0 : 1; p < countof(parts); p++) {
             if (root_path(&source, from, "%s/%s", name, parts[p]) &&
                 root_path(&target, to, "%s/%s", name, parts[p]))
                 copy_tree(r, from, to, 0);
         }
     }
-    buf_free(&accounts);
     if (rc == STORE_OK && root_path(&source, from, ROOT_STAGING) && root_path(&target, to, ROOT_STAGING)) {
         rc = copy_file(r, from, to, GENERATION_NAME);
         rc = rc == STORE_OK ? copy_file(r, from, to, VOLUME_NAME) : rc;

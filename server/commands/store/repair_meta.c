@@ -8,7 +8,7 @@ bool repair_encrypted_sum(struct tree *t, const struct tree_stream *s)
 {
     char path[DISK_PATH_MAX], sum[16];
     struct disk_stat st;
-    struct byte_buf inf = {0};
+    SCOPED_BUF inf = {0};
     const struct hash_key key = hash_key_of(slice_str(s->name));
     bool ok = files_path(path, s->dir, "meta.key") && disk_stat(t->disk, path, &st) == 0 &&
               files_path(path, s->dir, "meta.inf") && files_read(t->disk, path, META_MAX, &inf) == STORE_OK &&
@@ -17,7 +17,6 @@ bool repair_encrypted_sum(struct tree *t, const struct tree_stream *s)
         hash_hex(&key, buf_view(&inf), sum);
         ok = files_write(t->disk, path, slice_make(sum, sizeof sum), s->dir) == STORE_OK;
     }
-    buf_free(&inf);
     return ok;
 }
 

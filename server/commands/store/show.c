@@ -1,6 +1,7 @@
 /* ls, info and dump: what lies in a store directory. */
 #include "server/commands/store/tool.h"
 
+#include "base/array.h"
 #include "base/terminal_text.h"
 #include "base/time_text.h"
 
@@ -9,9 +10,8 @@
 
 /* ---- ls ---- */
 
-static int count_folder(void *ctx, const char *name, bool is_dir)
+static int count_folder(void *ctx, const char *, bool is_dir)
 {
-    (void)name;
     *(uint64_t *)ctx += is_dir;
     return 0;
 }
@@ -47,7 +47,7 @@ static void list_one(struct tool *t, struct tree *tree, const struct tree_stream
             {SLICE_LIT("encrypted"), codec_value_bool(o.meta.encrypted)},
             {SLICE_LIT("readable"), codec_value_bool(good)},
         };
-        tool_emit(t, m, sizeof m / sizeof m[0]);
+        tool_emit(t, m, countof(m));
     }
     if (!good)
         tool_damage(t, s, why);
@@ -135,7 +135,7 @@ static void info_data(struct tool *t, const struct tree_stream *s, const struct 
         tool_text("last_ts", slice_str(last)),
         {SLICE_LIT("consumer_states"), list},
     };
-    tool_emit(t, m, sizeof m / sizeof m[0]);
+    tool_emit(t, m, countof(m));
     free(parts);
     free(values);
 }
@@ -224,7 +224,7 @@ static void dump_message(struct tool *t, const struct tree_stream *s, const stru
         tool_text("headers", m->hdr),
         tool_text("data", m->data),
     };
-    tool_emit(t, members, sizeof members / sizeof members[0]);
+    tool_emit(t, members, countof(members));
 }
 
 static void dump_messages(struct tool *t, struct opened *o)

@@ -85,7 +85,7 @@ const char *tool_bytes(uint64_t n, char buf[32])
     static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
     double v = (double)n;
     size_t u = 0;
-    for (; v >= 1024 && u + 1 < sizeof units / sizeof units[0]; u++)
+    for (; v >= 1024 && u + 1 < countof(units); u++)
         v /= 1024;
     snprintf(buf, 32, u == 0 ? "%.0f %s" : "%.1f %s", v, units[u]);
     return buf;

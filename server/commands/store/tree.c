@@ -11,15 +11,15 @@
 
 #include "base/array.h"
 
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
 /* ---- the directory ---- */
 
-void tree_random(void *ctx, void *buf, size_t len)
+void tree_random(void *, void *buf, size_t len)
 {
-    (void)ctx;
     entropy_fill(buf, len);
 }
 
@@ -64,9 +64,8 @@ static bool add_account(struct tree *t, const char *root, const char *account)
     return ok;
 }
 
-void tree_warn(void *ctx, const char *line)
+void tree_warn(void *, const char *line)
 {
-    (void)ctx;
     terminal_printf(stderr, "%s\n", line);
 }
 
@@ -421,6 +420,6 @@ void tree_free_consumers(struct tree_consumer *list, size_t count)
 bool time_read(const char *text, int64_t *ns)
 {
     struct timestamp t;
-    return timestamp_read_typed(slice_str(text), &t) && !__builtin_mul_overflow(t.seconds, 1000000000, ns) &&
-           !__builtin_add_overflow(*ns, t.nanos, ns);
+    return timestamp_read_typed(slice_str(text), &t) && !ckd_mul(ns, t.seconds, 1000000000) &&
+           !ckd_add(ns, *ns, t.nanos);
 }

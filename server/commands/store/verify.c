@@ -1,4 +1,5 @@
 /* verify: the findings of check.h, for people and for programs. */
+#include "base/array.h"
 #include "server/commands/store/check.h"
 #include "base/terminal_text.h"
 #include "server/commands/store/tool.h"
@@ -47,7 +48,7 @@ static void print_check(struct tool *t, const struct check *c)
             tool_number("blocks", c->block_count),
             tool_number("damages", c->damages),
         };
-        tool_emit(t, m, sizeof m / sizeof m[0]);
+        tool_emit(t, m, countof(m));
     }
 }
 
@@ -67,7 +68,7 @@ static void print_copy_finding(void *ctx, const struct copy_finding *f)
     if (t->format != TOOL_TEXT) {
         struct codec_member m[] = {tool_text("kind", is_ahead ? SLICE_LIT("damage") : SLICE_LIT("note")),
                                    tool_text("file", f->path), tool_text("text", slice_str(f->text))};
-        tool_emit(t, m, sizeof m / sizeof m[0]);
+        tool_emit(t, m, countof(m));
         return;
     }
     if (signs->count++ == 0)
@@ -85,7 +86,7 @@ static void print_unchecked_logs(struct tool *t)
     if (t->format == TOOL_TEXT)
         fprintf(t->out, "%s.\n", text);
     else
-        tool_emit(t, m, sizeof m / sizeof m[0]);
+        tool_emit(t, m, countof(m));
 }
 
 int tool_verify(struct tool *t)

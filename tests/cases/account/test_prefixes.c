@@ -281,10 +281,10 @@ static void call_imported_services(const char *subscribe, const char *remote, bo
                                    bool site_gets_reply)
 {
 #define ACCOUNTS(user, export)                                                                             \
-    "no_auth_user: b\naccounts { A { users: [{user: a, password: p}" user                                  \
-    "], exports: [{service: " export "}] }\n"                                                              \
-                                     "B { users: [{user: b, password: p}], imports: [{service: {account: " \
-                                     "A, subject: " export "}}] } }\n"
+    "no_auth_user: b\naccounts { A { users: [{user: a, password: p}" user "], exports: [{service: " export \
+    "}] }\n"                                                                                               \
+    "B { users: [{user: b, password: p}], imports: [{service: {account: "                                  \
+    "A, subject: " export "}}] } }\n"
     struct sim_server *servers[2];
     char config[1024];
     snprintf(config, sizeof config,

@@ -71,7 +71,7 @@ static void begin_servers(struct cluster *c, uint64_t seed, const char *limits)
             i == 0 ? sim_server_with_disk(seed, 1, text) : sim_server_beside(c->servers[0], 1, text);
     }
     c->client = client_of(c->servers[0]);
-    c->operator= operator_of(c->servers[0]);
+    c->operator = operator_of(c->servers[0]);
 }
 
 static void begin(struct cluster *c, uint64_t seed, const char *limits)

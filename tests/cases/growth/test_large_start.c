@@ -80,7 +80,7 @@ static void join(struct world *w)
 {
     w->client = sim_client_new(w->servers[0], true);
     sim_client_send(w->client, "SUB _A.* 1\r\n");
-    w->operator= sim_client_new(w->servers[0], false);
+    w->operator = sim_client_new(w->servers[0], false);
     sim_client_send(w->operator,
                     "CONNECT {\"verbose\":false,\"user\":\"s\",\"pass\":\"s\"}\r\nSUB _A.* 1\r\n");
     sim_client_sync(w->operator);

@@ -50,7 +50,7 @@ static struct watch {
     struct replica replicas[REPLICAS];
     struct new_group groups[REPLICAS];
     unsigned compared;
-} * watch;
+} *watch;
 
 void replica_watch_begin(struct cluster_world *w,
                          void (*seen)(struct cluster_world *, slice stream, const struct store_msg *))

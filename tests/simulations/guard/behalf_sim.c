@@ -224,7 +224,7 @@ static const char *draw_config(struct world *w)
     const uint64_t kind = rng_below(&w->rng, 4);
     const char *input =
         kind == 0   ? token_format("'mirror':%s,'mirror_direct':%s", draw_origin(w, true),
-                                 rng_chance(&w->rng, 0.7) ? "true" : "false")
+                                   rng_chance(&w->rng, 0.7) ? "true" : "false")
         : kind == 1 ? token_format("'subjects':['team.in'],'sources':[%s]", draw_origin(w, false))
                     : token_format("'subjects':['team.in','team.cron','%s'],'allow_msg_schedules':true",
                                    any_subject(w, "team.more"));

@@ -13,9 +13,9 @@
 
 #include <stdlib.h>
 
-#define COUNT(a)     (sizeof(a) / sizeof((a)[0]))
-#define ONE_OF(...)  one_of(w, (const char *const[]){__VA_ARGS__}, COUNT(((const char *const[]){__VA_ARGS__})))
-#define SALARY       "salarysalarysalary"
+#define COUNT(a)    (sizeof(a) / sizeof((a)[0]))
+#define ONE_OF(...) one_of(w, (const char *const[]){__VA_ARGS__}, COUNT(((const char *const[]){__VA_ARGS__})))
+#define SALARY      "salarysalarysalary"
 #define DEAD_LETTERS "'midge.dead_letter':'dead','midge.expire_after':'1s'"
 
 enum { SERVERS_MAX = 3, STEPS = 40 };

@@ -7,17 +7,8 @@
 #define TO(...)                                        \
     (const struct mapping_destination[]){__VA_ARGS__}, \
         sizeof((const struct mapping_destination[]){__VA_ARGS__}) / sizeof(struct mapping_destination)
-#define D(subject, weight)            \
-    {                                 \
-        SLICE_LIT(subject), (weight), \
-        {                             \
-            NULL, 0                   \
-        }                             \
-    }
-#define C(subject, weight, cluster)                      \
-    {                                                    \
-        SLICE_LIT(subject), (weight), SLICE_LIT(cluster) \
-    }
+#define D(subject, weight)          {SLICE_LIT(subject), (weight), {NULL, 0}}
+#define C(subject, weight, cluster) {SLICE_LIT(subject), (weight), SLICE_LIT(cluster)}
 
 struct count {
     const char *subject; /* "" counts what was lost */

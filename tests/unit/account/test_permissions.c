@@ -379,7 +379,7 @@ static void test_an_entry_for_all_objects_covers_their_list(void)
     CU_ASSERT_TRUE(pub(p, &none, CREATE "$O.b.M.>"));
     CU_ASSERT_FALSE(pub(p, &none, CREATE "$O.hr.M.>"));
     CU_ASSERT_FALSE(pub(p, &none, CREATE "$KV.b.M.>"));
-    free(none);
+    permissions_cache_free(none);
     permissions_unref(p);
 }
 

@@ -30,7 +30,7 @@ static slice draw_message(uint8_t room[512], const char *verb, unsigned names, b
         codec_out_put(&out, n > 1 ? SLICE_LIT(" ") : SLICE_LIT("\r\nhi\r\nPING\r\n"));
     }
     if (draw(3) == 0)
-        room[draw((uint32_t)out.len)] = (uint8_t) " \t\r\n\0017x"[draw(8)];
+        room[draw((uint32_t)out.len)] = (uint8_t)" \t\r\n\0017x"[draw(8)];
     return slice_first(codec_out_slice(&out), draw(4) == 0 ? draw((uint32_t)out.len) : out.len);
 }
 

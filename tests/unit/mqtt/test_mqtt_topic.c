@@ -94,12 +94,12 @@ static void test_filters_of_5(void)
 {
     static const char *const valid[] = {"#",  "+",          "a/+/b",      "+/a/#", "/",
                                         "a/", "$share/g/a", "$share/g/#", "$share"};
-    static const char *const not [] = {"a+",      "+a",        "a/#/b",     "a#",          "#/a",
-                                       "$share/", "$share//a", "$share/g/", "$share/g+/a", "$share/g/a+"};
+    static const char *const not[] = {"a+",      "+a",        "a/#/b",     "a#",          "#/a",
+                                      "$share/", "$share//a", "$share/g/", "$share/g+/a", "$share/g/a+"};
     EACH(valid)
     CU_ASSERT_TRUE(mqtt_filter_is_valid(slice_str(valid[i])));
-    EACH(not )
-    CU_ASSERT_FALSE(mqtt_filter_is_valid(slice_str(not [i])));
+    EACH(not)
+    CU_ASSERT_FALSE(mqtt_filter_is_valid(slice_str(not[i])));
 }
 
 static void test_kinds(void)

@@ -23,7 +23,7 @@ static struct probe *restarted(const char *members, const char *roster, uint64_t
 
 static void go_online(struct probe *p)
 {
-    probe_step(p, (struct raft_event){.type = RAFT_EV_NETWORK, .on = true});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_NETWORK, .on = true});
 }
 
 static bool wins_with(struct probe *p, const char *voters)
@@ -64,7 +64,7 @@ static void reply(struct probe *p, struct raft_vote_response a)
 {
     a.term = probe_status(p).term;
     const struct raft_msg msg = {.type = RAFT_MSG_VOTE_RESPONSE, .vote_response = a};
-    probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE, .to = p->votes, .msg = &msg});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE, .to = p->votes, .msg = &msg});
 }
 
 static void an_empty_vote_in_a_pair_waits_for_the_other_assigned_servers(void)
@@ -88,7 +88,7 @@ static void a_former_member_counts_the_vote_of_each_assigned_member(void)
         const struct raft_assignment assigned = {.servers = {probe_id('A'), probe_id('B'), probe_id(*third)}};
         struct probe *p = restarted("BC", NULL, 2, false);
         go_online(p);
-        probe_step(p, (struct raft_event){.type = RAFT_EV_ASSIGNMENT, .assignment = &assigned});
+        (void)probe_step(p, (struct raft_event){.type = RAFT_EV_ASSIGNMENT, .assignment = &assigned});
         probe_vote_request(p, 2, 1, 1, 'C');
         CU_ASSERT(!wins_with(p, ""));
         reply(p, (struct raft_vote_response){
@@ -103,7 +103,7 @@ static void a_learner_campaigns_after_it_has_refused_an_empty_candidate(void)
 {
     for (uint64_t entries = 0; entries < 2; entries++) {
         struct probe *p = restarted("B", NULL, 2, false);
-        probe_step(p, (struct raft_event){.type = RAFT_EV_LEARNER, .on = true});
+        (void)probe_step(p, (struct raft_event){.type = RAFT_EV_LEARNER, .on = true});
         go_online(p);
         probe_vote_request(p, 2, entries, entries, 'C');
         CU_ASSERT(!wins_with(p, ""));
@@ -203,13 +203,13 @@ static void the_roster_stands_until_the_log_is_back(void)
 static void damage_that_is_found_while_running_is_the_same(void)
 {
     struct probe *p = restarted("A", "A", 2, false);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = true});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = true});
     go_online(p);
     add(p, 2, 'B');
     add(p, 3, 'C');
-    probe_step(p, (struct raft_event){.type = RAFT_EV_DAMAGED, .index = 3});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_DAMAGED, .index = 3});
     CU_ASSERT(probe_status(p).size == 1 && probe_find(p, RAFT_DO_SAVE_PEERS) == NULL);
-    probe_step(p, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = false});
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = false});
     CU_ASSERT_FALSE(wins_with(p, ""));
     CU_ASSERT_EQUAL(probe_status(p).role, RAFT_CANDIDATE);
     probe_free(p);

@@ -210,11 +210,11 @@ static void test_ahead(void)
         CU_ASSERT_FATAL(preloads[i].text != NULL && opt_preload_read(&preloads[i]));
         CU_ASSERT(preloads[i].is_for_account && preloads[i].is_always_valid);
     }
-    struct options o = {.operator= {.resolver = {.kind = OPT_RESOLVER_MEMORY},
-                                    .trusted = &trusted,
-                                    .trusted_count = 1,
-                                    .preloads = preloads,
-                                    .preload_count = ALL} };
+    struct options o = {.operator = {.resolver = {.kind = OPT_RESOLVER_MEMORY},
+                                     .trusted = &trusted,
+                                     .trusted_count = 1,
+                                     .preloads = preloads,
+                                     .preload_count = ALL}};
     struct resolver *r = open_trusting(&o.operator, disk_posix(), 1000, err);
     struct jwt_account_set *s = jwt_account_set_new(&o, NULL, why);
     CU_ASSERT_FATAL(r != NULL && s != NULL);

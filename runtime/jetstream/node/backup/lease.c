@@ -36,10 +36,9 @@ static void renew(struct js_lease *l)
     net_arm(loop, &l->lapse, loop->now + LEASE_NS, end, l);
 }
 
-static bool read_renewal(struct internal_sub *box, const struct internal_msg *m)
+static bool read_renewal(struct internal_sub *box, const struct internal_msg *)
 {
     struct js_lease *l = (struct js_lease *)box;
-    (void)m;
     if (l->stream != NULL)
         renew(l);
     return true;

@@ -137,10 +137,9 @@ static void queue_run(struct js_snapshot *s)
     net_soon(s->stream->shard->loop, &s->run);
 }
 
-static void fetched(void *ctx, const struct js_failure *failure, uint64_t count)
+static void fetched(void *ctx, const struct js_failure *failure, uint64_t)
 {
     struct js_snapshot *s = ctx;
-    (void)count;
     s->fetching = false;
     if (failure != NULL)
         fail(s, failure->text);
@@ -284,10 +283,9 @@ static void run(struct net_task *task, struct net_loop *l)
         end(s, NULL, NULL);
 }
 
-static bool read_ack(struct internal_sub *box, const struct internal_msg *l)
+static bool read_ack(struct internal_sub *box, const struct internal_msg *)
 {
     struct js_snapshot *s = (struct js_snapshot *)box;
-    (void)l;
     if (s->backup == NULL)
         return true;
     s->slots++;
@@ -297,10 +295,8 @@ static bool read_ack(struct internal_sub *box, const struct internal_msg *l)
 
 /* ---- the receiver ---- */
 
-static void ignore_interest(void *ctx, bool interest)
+static void ignore_interest(void *, bool)
 {
-    (void)ctx;
-    (void)interest;
 }
 
 /* Clients subscribe to the deliver subject after the reply, and that subject often matches the wildcard of
@@ -370,9 +366,8 @@ static void look(void *ctx)
     }
 }
 
-void js_snapshot_start_sending(struct hosted_stream *h, const struct js_args *none)
+void js_snapshot_start_sending(struct hosted_stream *h, const struct js_args *)
 {
-    (void)none;
     /* Requests get their replies in order, and the oldest snapshot is the last in the list. */
     struct js_snapshot *first = NULL;
     for (struct js_snapshot *s = h->snapshots; s != NULL; s = s->next) {

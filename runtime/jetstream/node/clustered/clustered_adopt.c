@@ -296,7 +296,7 @@ static void replace_go_leader(struct js_clustered *c, const struct raft_status *
     const struct js_peer *leader = js_node_peer(c->node, s->leader);
     if (leader == NULL || leader->is_midge || s->leading || s->observer)
         return;
-    struct codec_out out = js_out();
+    SCOPED_OUT out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     char inbox[40];
     codec_json_object(&w);
@@ -309,7 +309,6 @@ static void replace_go_leader(struct js_clustered *c, const struct raft_status *
     if (codec_out_ok(&out))
         js_clustered_publish(c, SLICE_LIT("$JS.API.META.LEADER.STEPDOWN"), slice_str(inbox),
                              codec_out_slice(&out));
-    free(out.ptr);
 }
 
 static void warn_if_slow(struct js_clustered *c)

@@ -105,12 +105,11 @@ static void send_state(struct hosted_stream *h, const struct js_args *q)
     struct account *system = js_node_system(h->shard->node);
     if (k == NULL || system == NULL)
         return;
-    struct byte_buf body = {0};
+    SCOPED_BUF body = {0};
     peer_consumer_state_write(&body, q->name, consumer_store_state(consumer_state_store(k->engine)),
                               js_shard_wall(h->shard));
     if (!body.failed) /* Without a reply, the backup fails for lack of this state. */
         js_shard_send(h->shard, system, &(struct js_outgoing){.to = q->text, .data = buf_view(&body)});
-    buf_free(&body);
 }
 
 bool js_clustered_backup_on_query(struct js_clustered *c, const struct asset_name *asset, slice reply,

@@ -140,11 +140,10 @@ static void act(const struct converging *g, struct raft_group *group)
 }
 
 /* Fills in `view` for CONVERGE_WAIT, or else takes the step. Then returns the migration to the API loop. */
-static void run_step(struct net_task *task, struct net_loop *l)
+static void run_step(struct net_task *task, struct net_loop *)
 {
     struct converging *g = (struct converging *)task;
     struct hosted_stream *h = g->stream;
-    (void)l;
     if (h->shard->stopped)
         return; /* The migration is freed with the node. */
     struct group_member *m = member_of(g);
@@ -234,7 +233,7 @@ static void send_state(struct hosted_stream *h, const struct js_args *q)
 {
     struct js_node *n = h->shard->node;
     struct account *system = js_node_system(n);
-    struct codec_out out = js_out();
+    SCOPED_OUT out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     const struct stream_info_options plain = {0};
     if (hosted_stream_is_ready(h) && system != NULL) {
@@ -247,7 +246,6 @@ static void send_state(struct hosted_stream *h, const struct js_args *q)
         if (codec_out_ok(&out))
             js_shard_send(h->shard, system, &to);
     }
-    free(out.ptr);
 }
 
 bool js_converge_on_query(struct js_clustered *c, const struct asset_stream *s, slice reply, slice body)
@@ -452,11 +450,10 @@ static void decide(struct converging *g, const struct asset_stream *s, const str
 }
 
 /* Decides or schedules the next step. */
-static void step_done(struct net_task *task, struct net_loop *l)
+static void step_done(struct net_task *task, struct net_loop *)
 {
     struct converging *g = (struct converging *)task;
     struct js_clustered *c = g->clustered;
-    (void)l;
     g->away = false;
     if (g->gone) {
         free(g);
@@ -588,7 +585,7 @@ void js_converge_add_info(struct js_clustered *c, slice account, slice stream, s
         return;
     const struct converging *g = *find(c, account, stream, SLICE_EMPTY);
     const char *type = g != NULL && g->led ? g->type : NULL;
-    struct codec_out desired = js_out();
+    SCOPED_OUT desired = js_out();
     struct codec_json_writer w = codec_json_writer_on(&desired);
     meta_view_put_desired(js_cluster_peers(c->node->cluster), &w, &s->now->group.desired,
                           type != NULL ? g->text : NULL, type);
@@ -598,7 +595,6 @@ void js_converge_add_info(struct js_clustered *c, slice account, slice stream, s
         codec_out_put(cluster, codec_out_slice(&desired));
         codec_out_byte(cluster, '}');
     }
-    free(desired.ptr);
 }
 
 void js_converge_add_consumer_info(struct js_clustered *c, const struct js_task *t, struct codec_out *info)

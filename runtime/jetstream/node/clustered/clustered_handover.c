@@ -33,9 +33,8 @@ static bool serve_handed_over_request(void *ctx, const struct internal_msg *m)
 }
 
 /* Does nothing, because the meta group's subscriptions do not depend on its role. */
-static void changed(void *ctx)
+static void changed(void *)
 {
-    (void)ctx;
 }
 
 static void refuse_overdue_request(void *ctx, const struct internal_msg *m)
@@ -69,11 +68,10 @@ struct posted_request {
 };
 
 /* [stream's loop] Makes a posted request wait for the stream's leader, and frees the posted copy. */
-static void run_await(struct net_task *task, struct net_loop *l)
+static void run_await(struct net_task *task, struct net_loop *)
 {
     struct posted_request *p = (struct posted_request *)task;
     struct hosted_stream *h = p->stream;
-    (void)l;
     if (!h->shard->stopped && hosted_stream_defer(h, task))
         return;
     if (!h->shard->stopped && replica_group(h) != NULL)

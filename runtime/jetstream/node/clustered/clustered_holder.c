@@ -123,7 +123,7 @@ static void send_holder_claim(struct js_clustered *c, const struct asset_stream 
     const slice names[] = {s->account, s->name, s->now->group.name};
     struct codec_out body = js_out();
     codec_out_put(&body, slice_str(c->holder->id));
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         codec_out_put(&body, names[i]);
         codec_out_byte(&body, '\0');
     }
@@ -133,7 +133,7 @@ static void send_holder_claim(struct js_clustered *c, const struct asset_stream 
 void js_holder_report(void *clustered)
 {
     struct js_clustered *c = clustered;
-    struct byte_buf away = {0};
+    SCOPED_BUF away = {0};
     bool unreported = c->staging || c->failed, claims = false, saved = false;
     buf_bytes(&away, c->self, sizeof c->self);
     for (struct meta_walk w = {.table = c->table}; !unreported && meta_walk_next(&w);) {
@@ -159,7 +159,6 @@ void js_holder_report(void *clustered)
         js_clustered_publish(c, SLICE_LIT("$SYS.JSC." AWAY), SLICE_EMPTY, buf_view(&away));
     if (unreported || claims || any_away || away.failed)
         js_node_arm(c->node, &c->holder->timer, REPEAT, js_holder_report, c);
-    buf_free(&away);
 }
 
 /* Returns true if this disk was restored to a time when the server was still fetching the stream's messages.

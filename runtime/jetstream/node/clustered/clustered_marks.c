@@ -50,20 +50,18 @@ static void flush_soon(struct js_clustered *c)
     net_soon(c->node->api_loop, &c->marks->flush);
 }
 
-static void on_mark_delivered(struct net_task *task, struct net_loop *l)
+static void on_mark_delivered(struct net_task *task, struct net_loop *)
 {
     struct shard_marks *m = (struct shard_marks *)task;
-    (void)l;
     m->in_flight = false;
     flush_soon(m->shard->node->clustered);
 }
 
 /* [the shard's loop] Installs the mark, wakes the streams that watch it, and returns the task to the API
  * loop. */
-static void receive(struct net_task *task, struct net_loop *l)
+static void receive(struct net_task *task, struct net_loop *)
 {
     struct shard_marks *m = (struct shard_marks *)task;
-    (void)l;
     m->shard->mark = m->sent;
     for (const struct js_mark_watcher *w = m->shard->mark_watchers; w != NULL; w = w->next)
         hosted_stream_wake(w->stream);
@@ -73,11 +71,10 @@ static void receive(struct net_task *task, struct net_loop *l)
 
 /* Posts a new mark to each shard that needs one. This runs as a task of its own, so that a mark never falls
  * between the goals of one change. */
-static void flush(struct net_task *task, struct net_loop *l)
+static void flush(struct net_task *task, struct net_loop *)
 {
     struct clustered_marks *all = (struct clustered_marks *)task;
     const struct js_clustered *c = all->clustered;
-    (void)l;
     all->flush_queued = false;
     for (unsigned i = 0; i < c->node->shard_count && !c->failed && !c->ended; i++) {
         struct shard_marks *m = &all->shards[i];

@@ -211,11 +211,10 @@ struct queued_note {
 static void resign(void *ctx);
 
 /* Handles a Raft notification of the meta group that queue_note has postponed, and frees it. */
-static void run_note(struct net_task *t, struct net_loop *l)
+static void run_note(struct net_task *t, struct net_loop *)
 {
     struct queued_note *n = (struct queued_note *)t;
     struct js_clustered *c = n->clustered;
-    (void)l;
     if (js_cluster_meta(c->node->cluster) != NULL && !c->ended) {
         const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
         if (n->note == RAFT_NOTE_LEADER && s.leading && c->failed)
@@ -518,11 +517,9 @@ static void on_note(void *ctx, const struct raft_effect *note)
     atomic_store(&c->node->member.is_led, c->log->leaderless == 0 && c->settled && !c->staging && !c->failed);
 }
 
-static void on_refused(void *ctx, slice data, enum raft_rc why)
+static void on_refused(void *ctx, slice, enum raft_rc)
 {
     struct js_clustered *c = ctx;
-    (void)data;
-    (void)why;
     if (c->ended)
         return;
     follow(c);

@@ -48,12 +48,11 @@ void js_clustered_send_query(struct js_clustered *c, const char token[TOKEN], co
     char reply[48];
     int len = snprintf(reply, sizeof(reply), "$SYS._INBOX.%s.%.*s", c->self, TOKEN, token);
     bool consumer = w->consumer.len > 0;
-    struct codec_out subject = js_account_subject(consumer ? "$JSC.CI." : "$JSC.SI.", w->account, w->stream);
+    SCOPED_OUT subject = js_account_subject(consumer ? "$JSC.CI." : "$JSC.SI.", w->account, w->stream);
     codec_out_put(&subject, consumer ? SLICE_LIT(".") : SLICE_EMPTY);
     codec_out_put(&subject, w->consumer);
     if (codec_out_ok(&subject))
         js_clustered_publish(c, codec_out_slice(&subject), slice_make(reply, (size_t)len), body);
-    free(subject.ptr);
 }
 
 /* ---- assets whose servers are all offline ---- */
@@ -70,7 +69,7 @@ static bool reply_if_all_offline(struct js_clustered *c, struct js_task *t)
     int64_t now = js_node_wall(c->node);
     if (g == NULL || (t->kind == JS_CONSUMER_INFO && a == NULL) || js_clustered_online(c, g) > 0)
         return false;
-    struct codec_out cluster = js_out(), object = js_out();
+    SCOPED_OUT cluster = js_out(), object = js_out();
     struct codec_json_writer w = codec_json_writer_on(&object);
     meta_view_put_offline(js_cluster_peers(c->node->cluster), c->node->options.clustering.name, g, &cluster);
     js_fail(&why, JS_ERR_CLUSTER_INCOMPLETE);
@@ -86,8 +85,6 @@ static bool reply_if_all_offline(struct js_clustered *c, struct js_task *t)
         .object = codec_out_ok(&object) ? codec_out_slice(&object) : SLICE_EMPTY,
         .cluster = codec_out_ok(&cluster) ? codec_out_slice(&cluster) : SLICE_EMPTY};
     js_api_done(t, &said, now);
-    free(cluster.ptr);
-    free(object.ptr);
     return true;
 }
 

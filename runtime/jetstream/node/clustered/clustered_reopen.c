@@ -126,13 +126,12 @@ static void on_probe_result(struct js_account *a, slice name, const struct js_ar
 
 /* [stream's loop] Checks whether the stream may be closed, which requires that all its data is durable, and
  * reports the result to the API loop. A store whose write has failed retries in store_maintain. */
-static void probe(struct hosted_stream *h, const struct js_args *none)
+static void probe(struct hosted_stream *h, const struct js_args *)
 {
     BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     struct store *store = hosted_stream_is_open(h) ? stream_store(h->engine) : NULL;
     bool writable = store == NULL || (store_maintain(store, js_shard_wall(h->shard)) == STORE_OK &&
                                       store_sync_now(store) == STORE_OK);
-    (void)none;
     writable = writable && replica_may_reopen(h);
     if (store != NULL)
         hosted_stream_wake(h);

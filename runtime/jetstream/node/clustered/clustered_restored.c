@@ -48,12 +48,11 @@ static bool awaits_restored_consumers(const struct js_clustered *c, const struct
 
 /* If the table has all consumers of a restored stream, updates the stream's marker files to say that the
  * restore is complete, and runs the stream if it has waited for that. */
-static void finish_restore_if_complete(struct js_account *a, slice none, const struct js_args *stream)
+static void finish_restore_if_complete(struct js_account *a, slice, const struct js_args *stream)
 {
     struct js_clustered *c = a->node->clustered;
     const struct asset_stream *s =
         c->ended ? NULL : meta_engine_stream(c->table, a->account->name, stream->name);
-    (void)none;
     if (s == NULL || js_time_ns(s->now->created) != stream->number ||
         js_restore_is_running(c->node, s->account, s->name))
         return;
@@ -418,12 +417,11 @@ void js_clustered_keep_unrestored(struct js_account *a, slice stream, int64_t cr
 
 /* Runs the assignment that has waited for a stream name to become free. `former->name` is the name, and
  * `former->number` the creation time of the stream that has left. */
-static void run_awaited(struct js_account *a, slice none, const struct js_args *former)
+static void run_awaited(struct js_account *a, slice, const struct js_args *former)
 {
     struct js_clustered *c = a->node->clustered;
     slice account = a->account->name, name = former->name;
     const struct asset_stream *s = c->ended ? NULL : meta_engine_stream(c->table, account, name);
-    (void)none;
     if (s != NULL && js_time_ns(s->now->created) != former->number && names_get(&a->streams, name) == NULL &&
         asset_group_has(&s->now->group, slice_str(c->self)))
         js_clustered_run_with_consumers(c, s);

@@ -220,9 +220,8 @@ static bool must_resume_after_restart(const struct js_clustered *c, const struct
 
 /* [stream's loop] Flags a stream that is moving away from this server as migrating, and as an extra replica
  * for the quota. Such a stream gets no goal, but may still lead after its consumers have left. */
-static void note_lingering(struct hosted_stream *h, const struct js_args *none)
+static void note_lingering(struct hosted_stream *h, const struct js_args *)
 {
-    (void)none;
     if (!hosted_stream_is_open(h))
         return;
     stream_set_migrating(h->engine, true);

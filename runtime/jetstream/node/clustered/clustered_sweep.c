@@ -84,7 +84,7 @@ void js_clustered_sweep(const struct js_clustered *c, const struct asset_stream 
     if (h == NULL || s->now == NULL || s->stopped != NULL || s->now->config.retention == RETENTION_LIMITS ||
         group_has_log(&s->now->group) || s->now->group.has_desired || !knows_all_consumers(c, s))
         return;
-    struct byte_buf names = {0};
+    SCOPED_BUF names = {0};
     bool supported = true;
     for (size_t i = 0; i < s->consumers.count; i++) {
         const struct asset_consumer *k = s->consumers.items[i].value;
@@ -98,5 +98,4 @@ void js_clustered_sweep(const struct js_clustered *c, const struct asset_stream 
     else if (supported && names.len > 0) /* A restored stream may still wait for its first consumer. */
         js_call_stream(h->shard, h, sweep_if_complete,
                        (struct js_args){.text = buf_view(&names), .in_order = true});
-    buf_free(&names);
 }

@@ -244,7 +244,7 @@ void js_clustered_rescue(struct js_clustered *c, const struct internal_msg *l)
     struct quorums q = {0};
     if (js_cluster_meta(c->node->cluster) == NULL)
         return;
-    struct codec_out out = js_out();
+    SCOPED_OUT out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     bool ok = rescue(c, l, &q, &why);
     codec_json_object(&w);
@@ -261,5 +261,4 @@ void js_clustered_rescue(struct js_clustered *c, const struct internal_msg *l)
                          "io.nats.jetstream.advisory.v1.meta_rescue", put_quorums, &q);
     if (l->reply.len > 0 && codec_out_ok(&out))
         js_clustered_publish(c, l->reply, SLICE_EMPTY, codec_out_slice(&out));
-    free(out.ptr);
 }

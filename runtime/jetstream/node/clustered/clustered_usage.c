@@ -86,7 +86,7 @@ static void take_report(struct js_clustered *c, slice key, slice body)
 void js_clustered_usage_receive(struct js_clustered *c, slice subject, slice body)
 {
     JS_ASSERT_API_LOOP(c->node);
-    struct codec_out unescaped = js_out();
+    SCOPED_OUT unescaped = js_out();
     slice key = slice_from(subject, sizeof("$JSC.ARU.") - 1),
           text = slice_first(key, key.len < 9 ? 0 : key.len - 9);
     if (!slice_eq(accounts_name_in_subject(accounts_now(c->node->options.accounts), text, &unescaped),
@@ -95,7 +95,6 @@ void js_clustered_usage_receive(struct js_clustered *c, slice subject, slice bod
         key = codec_out_ok(&unescaped) ? codec_out_slice(&unescaped) : SLICE_EMPTY;
     }
     take_report(c, key, body);
-    free(unescaped.ptr);
 }
 
 void js_clustered_usage_add(const struct js_clustered *c, slice account, unsigned tier, struct js_usage *to)
@@ -145,10 +144,9 @@ static void publish_report(struct js_clustered *c, struct js_account *a, bool ne
         return;
     a->usage_rounds = 0;
     memcpy(a->sent_usage, body, sizeof body);
-    struct codec_out subject = js_account_subject("$JSC.ARU.", a->account->name, slice_str(c->self));
+    SCOPED_OUT subject = js_account_subject("$JSC.ARU.", a->account->name, slice_str(c->self));
     if (codec_out_ok(&subject))
         js_clustered_publish(c, codec_out_slice(&subject), SLICE_EMPTY, slice_make(body, len));
-    free(subject.ptr);
 }
 
 void js_clustered_usage_report(struct js_clustered *c, struct js_account *a, slice stream)
@@ -172,9 +170,8 @@ static bool has_new_bytes(struct js_account *a)
 
 /* ---- shares ---- */
 
-static void resume(struct hosted_stream *h, const struct js_args *args)
+static void resume(struct hosted_stream *h, const struct js_args *)
 {
-    (void)args;
     hosted_stream_wake(h);
 }
 

@@ -86,10 +86,9 @@ static void on_saved(struct consumer_store_waiter *w, enum store_rc rc)
         hosted_stream_wake(c->stream);
 }
 
-static void on_removal_durable(void *ctx, const struct js_failure *failure, uint64_t count)
+static void on_removal_durable(void *ctx, const struct js_failure *failure, uint64_t)
 {
     struct confirmation *c = ctx;
-    (void)count;
     DLIST_UNLINK(c, next_removal, at_removal);
     end_wait(c, failure == NULL ? STORE_OK : STORE_IO);
     if (c->waits == 0)

@@ -50,12 +50,10 @@ static bool make_options(struct hosted_stream *s, slice name, const struct consu
 static enum store_rc open_store(struct consumer_store_options *o, const struct consumer_config *config,
                                 int64_t created, struct consumer_store **store, char reason[64])
 {
-    struct codec_out meta = js_out();
+    SCOPED_OUT meta = js_out();
     consumer_meta_write(&meta, created, o->name, config);
     o->meta = codec_out_slice(&meta);
-    enum store_rc rc = codec_out_ok(&meta) ? consumer_store_open(o, store, reason) : STORE_NO_MEMORY;
-    free(meta.ptr);
-    return rc;
+    return codec_out_ok(&meta) ? consumer_store_open(o, store, reason) : STORE_NO_MEMORY;
 }
 
 /* Logs a state file that could not be used. Without any state an R1 consumer starts at the stream's first
@@ -195,12 +193,11 @@ bool consumer_instance_save_config(struct consumer_instance *c, const struct hos
                                    const struct consumer_config *config, int64_t created,
                                    struct js_failure *why)
 {
-    struct codec_out meta = js_out();
+    SCOPED_OUT meta = js_out();
     consumer_meta_write(&meta, created, name, config);
     enum store_rc rc = codec_out_ok(&meta) ? consumer_store_write_meta(c->state, codec_out_slice(&meta),
                                                                        js_shard_wall(s->shard))
                                            : STORE_NO_MEMORY;
-    free(meta.ptr);
     return rc == STORE_OK || js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(rc));
 }
 

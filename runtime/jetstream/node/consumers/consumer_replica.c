@@ -168,9 +168,8 @@ static void on_not_sent(void *ctx, uint64_t seq, int64_t ts)
 
 /* ---- from the Raft group ---- */
 
-static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft_entry *entries, size_t count)
+static void on_apply(void *ctx, uint64_t index, uint64_t, const struct raft_entry *entries, size_t count)
 {
-    (void)term;
     consumer_group_committed(((struct consumer_replica *)ctx)->engine, index, entries, count);
 }
 

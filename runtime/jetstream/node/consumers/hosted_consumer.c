@@ -29,10 +29,10 @@
 
 /* The most messages that one consumer delivers before the others get their turn. */
 #define DELIVERIES_PER_TURN 256
-#define RETRY_NS            (2 * NS_PER_MS) /* The delay before a delivery that met backpressure is retried. */
-#define DELIVERY_COST       8               /* The cost of one delivery, in the units of turn_work.h. */
-#define WAITING_MSGS        ((size_t)1 << 20)
-#define WAITING_BYTES       ((size_t)256 << 20)
+#define RETRY_NS      (2 * NS_PER_MS) /* The delay before a delivery that met backpressure is retried. */
+#define DELIVERY_COST 8               /* The cost of one delivery, in the units of turn_work.h. */
+#define WAITING_MSGS  ((size_t)1 << 20)
+#define WAITING_BYTES ((size_t)256 << 20)
 
 /* The tags of a consumer's subscriptions. It subscribes to both forms of the ack and flow control subjects,
  * whichever form it sends. */
@@ -230,10 +230,9 @@ static void call_waiters_if_counted(struct hosted_consumer *c)
 /* Runs when the local replica has all messages that were acknowledged before a waiter arrived, and ends that
  * waiter's wait for the read index. `m` has the consumer's name as its subject, and the waiter's number as
  * its data. */
-static void on_count_read_index(struct hosted_stream *h, const struct stream_message *m, int64_t now)
+static void on_count_read_index(struct hosted_stream *h, const struct stream_message *m, int64_t)
 {
     struct hosted_consumer *c = hosted_consumer_find(h, m->subject);
-    (void)now;
     for (struct consumer_waiter *w = c == NULL ? NULL : c->waiters; w != NULL; w = w->next) {
         if (w->number == get_u64(m->data.ptr))
             w->number = 0;
@@ -254,11 +253,10 @@ void hosted_consumer_when_counted(struct hosted_consumer *c, struct consumer_wai
     call_waiters_if_counted(c);
 }
 
-static void run_engine(struct net_task *task, struct net_loop *l)
+static void run_engine(struct net_task *task, struct net_loop *)
 {
     unsigned budget = (unsigned)turn_budget((size_t)DELIVERIES_PER_TURN * DELIVERY_COST) / DELIVERY_COST;
     struct hosted_consumer *c = CONTAINER_OF(task, struct hosted_consumer, run);
-    (void)l;
     c->run_queued = false;
     if (c->state != HOSTED_CONSUMER_RUNNING)
         return;
@@ -395,10 +393,9 @@ static bool postpone(void *ctx, const struct consumer_request *r)
     return replica_defer_read(c->stream, &m, serve_deferred_pull);
 }
 
-static void on_replica_checked(struct hosted_stream *h, const struct stream_message *m, int64_t now)
+static void on_replica_checked(struct hosted_stream *h, const struct stream_message *m, int64_t)
 {
     const struct hosted_consumer *c = hosted_consumer_find(h, m->subject);
-    (void)now;
     if (c != NULL)
         consumer_replica_checked(c->engine, (int64_t)get_u64(m->data.ptr));
 }
@@ -435,7 +432,7 @@ static int64_t ack_limit(void *ctx, const struct consumer_config *config)
                               atomic_load(&h->js_account->usage.max_ack_pending[tier]),
                               stream->consumer_limits.max_ack_pending};
     int64_t least = 0;
-    for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++)
+    for (size_t i = 0; i < countof(limits); i++)
         least = limits[i] > 0 && (least == 0 || limits[i] < least) ? limits[i] : least;
     return least;
 }
@@ -460,7 +457,7 @@ static const struct consumer_sink sink = {.deliver = deliver,
 
 bool hosted_consumer_describe(const struct hosted_consumer *c, bool as_created, struct codec_out *info)
 {
-    struct codec_out cluster = js_out();
+    SCOPED_OUT cluster = js_out();
     struct codec_json_writer w = codec_json_writer_on(&cluster);
     if (c->replica != NULL)
         consumer_replica_put(c->replica, &w);
@@ -487,7 +484,6 @@ bool hosted_consumer_describe(const struct hosted_consumer *c, bool as_created, 
         stream_marks_write(c->stream->engine, js_metadata_get(&config->metadata, MARK_KEY), &w);
     }
     codec_json_object_end(&w);
-    free(cluster.ptr);
     return ok && codec_out_ok(info);
 }
 
@@ -667,20 +663,18 @@ static void report_push_interest(struct hosted_consumer *c)
         consumer_bound(c->engine, atomic_load(&c->bound), now_of(c));
 }
 
-static void heard(struct net_task *task, struct net_loop *l)
+static void heard(struct net_task *task, struct net_loop *)
 {
     struct hosted_consumer *c = CONTAINER_OF(task, struct hosted_consumer, heard);
-    (void)l;
     atomic_store(&c->heard_posted, false);
     report_push_interest(c);
     if (c->early.queue.first != NULL)
         early_pulls_release(c);
 }
 
-void hosted_consumer_notify(void *ctx, bool unused)
+void hosted_consumer_notify(void *ctx, bool)
 {
     struct hosted_consumer *c = ctx;
-    (void)unused;
     if (!atomic_exchange(&c->heard_posted, true))
         net_post(c->stream->shard->loop, &c->heard);
 }
@@ -975,7 +969,7 @@ enum store_rc hosted_consumer_close(struct hosted_consumer *c, enum consumer_end
 {
     struct hosted_stream *s = c->stream;
     bool destroys = why == CONSUMER_DELETED || (why == CONSUMER_SHUTDOWN && is_disposable(c));
-    js_unsubscribe(&c->box, s->account, c->subs, sizeof c->subs / sizeof c->subs[0]);
+    js_unsubscribe(&c->box, s->account, c->subs, countof(c->subs));
     if (c->state != HOSTED_CONSUMER_RETIRED)
         stop_engine(c, why);
     for (const struct held_request *p = c->early.queue.first; p != NULL; p = p->next)

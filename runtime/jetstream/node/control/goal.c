@@ -245,11 +245,10 @@ static bool regroup_stream(const struct js_goal *g)
     return h->replica != NULL;
 }
 
-static void stream_updated(void *ctx, const struct js_failure *failure, uint64_t count)
+static void stream_updated(void *ctx, const struct js_failure *failure, uint64_t)
 {
     struct js_goal *g = ctx;
     struct hosted_stream *h = g->stream;
-    (void)count;
     SLIST_UNLINK(&h->control->updating, g, next_updating);
     /* The engine applies a configuration only after saving it. If it has the new one, only a removal of
      * messages has failed, and the engine repeats that. */
@@ -271,7 +270,7 @@ static void continue_update(struct net_task *task, struct net_loop *l);
 static bool update_stream(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
-    struct codec_out meta = js_out();
+    SCOPED_OUT meta = js_out();
     bool waits = false;
     if (g->replica == NULL)
         hosted_group_set(&h->group, g->group);
@@ -290,7 +289,6 @@ static bool update_stream(struct js_goal *g)
     } else {
         fail(g, JS_GOAL_FAILED, JS_ERR_INSUFFICIENT_RESOURCES);
     }
-    free(meta.ptr);
     if (waits) {
         h->control->updating = g->next_updating;
         g->post.fn = continue_update;
@@ -300,11 +298,10 @@ static bool update_stream(struct js_goal *g)
     return !waits;
 }
 
-static void continue_update(struct net_task *task, struct net_loop *l)
+static void continue_update(struct net_task *task, struct net_loop *)
 {
     struct js_goal *g = CONTAINER_OF(task, struct js_goal, post);
     struct hosted_stream *h = g->stream;
-    (void)l;
     if (fail_if_stopped(g))
         return;
     if (!hosted_stream_is_open(h))
@@ -371,11 +368,10 @@ static bool change_stream(struct js_goal *g)
     return false;
 }
 
-static void retry_regroup(struct net_task *task, struct net_loop *l)
+static void retry_regroup(struct net_task *task, struct net_loop *)
 {
     struct js_goal *g = CONTAINER_OF(task, struct js_goal, post);
     struct hosted_stream *h = g->stream;
-    (void)l;
     if (fail_if_stopped(g))
         return;
     if (!hosted_stream_is_open(h))
@@ -453,10 +449,9 @@ static void fail_to_save(struct js_goal *g, enum js_goal_result result)
     finish_goal(g, result);
 }
 
-static void consumer_created_durably(struct net_task *task, struct net_loop *l)
+static void consumer_created_durably(struct net_task *task, struct net_loop *)
 {
     struct js_goal *g = CONTAINER_OF(task, struct js_goal, post);
-    (void)l;
     if (fail_if_stopped(g))
         return;
     const struct hosted_consumer *c = hosted_consumer_find(g->stream, g->consumer);
@@ -470,11 +465,10 @@ static void consumer_created_durably(struct net_task *task, struct net_loop *l)
 }
 
 /* The consumer gets its new configuration only after that is durable, so a failed update changes nothing. */
-static void update_saved_consumer(struct net_task *task, struct net_loop *l)
+static void update_saved_consumer(struct net_task *task, struct net_loop *)
 {
     struct js_goal *g = CONTAINER_OF(task, struct js_goal, post);
     struct hosted_stream *h = g->stream;
-    (void)l;
     if (fail_if_stopped(g))
         return;
     struct hosted_consumer *c = hosted_consumer_find(h, g->consumer);
@@ -587,11 +581,10 @@ static bool queue_if_blocked(struct js_goal *g)
            js_preload_await(preload_of(g), &g->post) || hosted_stream_throttle(h, &g->post);
 }
 
-void js_goal_reconcile(struct net_task *task, struct net_loop *l)
+void js_goal_reconcile(struct net_task *task, struct net_loop *)
 {
     struct js_goal *g = CONTAINER_OF(task, struct js_goal, post);
     struct hosted_stream *h = g->stream;
-    (void)l;
     if (fail_if_stopped(g))
         return;
     if (queue_if_blocked(g)) {

@@ -80,10 +80,9 @@ static void check_items(void *ctx)
     net_arm(l, &w->timer, l->now + CHECK_INTERVAL, check_items, w);
 }
 
-static void run_relist(struct net_task *task, struct net_loop *l)
+static void run_relist(struct net_task *task, struct net_loop *)
 {
     struct js_set_aside *w = (struct js_set_aside *)task;
-    (void)l;
     atomic_store(&w->posted, false);
     if (w->node->api_shard->stopped)
         return;

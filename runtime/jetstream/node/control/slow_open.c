@@ -44,9 +44,8 @@ static void free_opening(struct js_store_opening *f)
 }
 
 /* The job polls its port itself, and needs no notification. */
-static void notify(void *ctx)
+static void notify(void *)
 {
-    (void)ctx;
 }
 
 /* [a thread of its own] */

@@ -35,7 +35,7 @@ static bool is_stuck(const struct hosted_stream *h)
 static void offer(struct hosted_stream *h, slice consumer, const struct kept_state *k)
 {
     struct account *system = js_node_system(h->shard->node);
-    struct codec_out state = js_out(), body = js_out();
+    SCOPED_OUT state = js_out(), body = js_out();
     struct codec_json_writer w = codec_json_writer_on(&state);
     if (system != NULL && consumer_state_put_json(&w, &k->state) && codec_out_ok(&state)) {
         meta_move_request_write(&body, &(struct asset_name){h->account->name, slice_str(h->name), consumer},
@@ -45,8 +45,6 @@ static void offer(struct hosted_stream *h, slice consumer, const struct kept_sta
                           &(struct js_outgoing){.to = SLICE_LIT("$SYS.JSC." META_MOVE_REQUEST),
                                                 .data = codec_out_slice(&body)});
     }
-    free(state.ptr);
-    free(body.ptr);
 }
 
 static void close_movable(struct hosted_stream *h)

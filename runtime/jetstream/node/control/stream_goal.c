@@ -107,9 +107,8 @@ static void on_store(void *goal)
     stream_goal_reach(goal);
 }
 
-static void on_group(struct net_task *task, struct net_loop *l)
+static void on_group(struct net_task *task, struct net_loop *)
 {
-    (void)l;
     stream_goal_reach(CONTAINER_OF(task, struct js_goal, resume));
 }
 

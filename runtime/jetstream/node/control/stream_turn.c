@@ -44,10 +44,8 @@ static void reply_for_consumers(const struct hosted_stream *h)
         consumer_replica_reply(r);
 }
 
-static void raise_generation(struct js_account *a, slice stream, const struct js_args *none)
+static void raise_generation(struct js_account *a, slice, const struct js_args *)
 {
-    (void)stream;
-    (void)none;
     js_cluster_raise_generation(a->node->cluster, false);
 }
 
@@ -101,10 +99,9 @@ void hosted_stream_run(struct hosted_stream *h)
            file_store_violation(stream_store(h->engine)) == NULL);
 }
 
-void hosted_stream_on_turn(struct net_task *task, struct net_loop *l)
+void hosted_stream_on_turn(struct net_task *task, struct net_loop *)
 {
     struct hosted_stream *h = CONTAINER_OF(task, struct hosted_stream, turn);
-    (void)l;
     h->turn_queued = false;
     hosted_stream_run(h);
 }
@@ -208,13 +205,12 @@ static enum handover_verdict hand_over_traced(struct handover *handover, const s
     headers_read(&headers, l->hdr);
     if (!header_found(&headers, HEADER_TRACE_DEST))
         return handover_take(handover, l);
-    struct codec_out hdr = {.grow = delivery_text_grow};
+    SCOPED_OUT hdr = {.grow = delivery_text_grow};
     struct internal_msg copy = *l;
     codec_headers_set_unchecked(&hdr, l->hdr, SLICE_LIT(MSG_TRACE_DEST), SLICE_LIT(MSG_TRACE_DISABLED));
     if (codec_out_ok(&hdr))
         copy.hdr = codec_out_slice(&hdr);
     enum handover_verdict verdict = handover_take(handover, &copy);
-    free(hdr.ptr);
     return verdict;
 }
 

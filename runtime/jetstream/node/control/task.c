@@ -485,11 +485,10 @@ static bool is_for_leader(const struct js_waiter *w)
 }
 
 /* [stream's loop] Starts a task, or queues it if the stream's task queue is paused. */
-static void run_task(struct net_task *t, struct net_loop *l)
+static void run_task(struct net_task *t, struct net_loop *)
 {
     struct js_waiter *w = (struct js_waiter *)t;
     struct hosted_stream *h = w->stream;
-    (void)l;
     if (w->shard->stopped) {
         w->elsewhere = true; /* This server sends no reply. Another one may. */
         finish_as(w, js_fail(&w->failure, JS_ERR_STREAM_NOT_FOUND));

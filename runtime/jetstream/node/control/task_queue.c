@@ -54,10 +54,9 @@ void hosted_stream_resume(struct hosted_stream *h)
 }
 
 /* Runs as the predecessor's task after its final goal. */
-static void start_successor(struct net_task *task, struct net_loop *l)
+static void start_successor(struct net_task *task, struct net_loop *)
 {
     struct hosted_stream *h = CONTAINER_OF(task, struct stream_control, last)->stream;
-    (void)l;
     if (!h->shard->stopped && hosted_stream_defer(h->control->predecessor, task))
         return;
     assert(h->shard->stopped || h->control->predecessor->engine == NULL);
@@ -154,10 +153,9 @@ struct call {
     uint8_t bytes[];
 };
 
-static void run_call(struct net_task *task, struct net_loop *l)
+static void run_call(struct net_task *task, struct net_loop *)
 {
     struct call *c = (struct call *)task;
-    (void)l;
     if (!c->shard->stopped) {
         if (c->args.in_order && hosted_stream_defer(c->stream, task))
             return;

@@ -17,10 +17,9 @@ static struct store_status status_of(const struct hosted_stream *h)
 }
 
 /* A step rewrites one block or starts a job for it, whatever the budget. */
-static enum long_step upkeep_step(struct long_task *task, size_t budget, int64_t now)
+static enum long_step upkeep_step(struct long_task *task, size_t, int64_t now)
 {
     struct hosted_stream *h = CONTAINER_OF(task, struct stream_control, upkeep)->stream;
-    (void)budget;
     if (!status_of(h).backlog)
         return LONG_DONE;
     hosted_stream_maintain(h, now);

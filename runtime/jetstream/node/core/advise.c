@@ -15,7 +15,7 @@ void js_advise_server(const struct js_shard *s, slice subject, const char *type,
     struct account *system = js_node_system(s->node);
     if (system == NULL || !event_is_wanted(s->delivery, system, subject))
         return;
-    struct codec_out out = js_out();
+    SCOPED_OUT out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_object(&w);
     event_put_head(s->delivery, &w, type);
@@ -27,5 +27,4 @@ void js_advise_server(const struct js_shard *s, slice subject, const char *type,
         codec_json_put_string(&w, "domain", o->domain);
     codec_json_object_end(&w);
     event_send(s->delivery, system, subject, &out);
-    free(out.ptr);
 }

@@ -3,10 +3,9 @@
 #include "base/must.h"
 #include "jetstream/node/core/node_state.h"
 
-static void deliver(struct net_task *task, struct net_loop *l)
+static void deliver(struct net_task *task, struct net_loop *)
 {
     struct js_event *e = CONTAINER_OF(task, struct js_event, post);
-    (void)l;
     e->node->on_event(e);
 }
 

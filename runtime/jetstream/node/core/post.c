@@ -11,10 +11,9 @@ struct call {
     uint8_t bytes[];
 };
 
-static void run(struct net_task *task, struct net_loop *l)
+static void run(struct net_task *task, struct net_loop *)
 {
     struct call *c = (struct call *)task;
-    (void)l;
     c->fn(c->account, c->stream, &c->args);
     free(c);
 }

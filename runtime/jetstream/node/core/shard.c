@@ -10,10 +10,9 @@
 
 /* ---- one shard ---- */
 
-static void run_poll(struct net_task *task, struct net_loop *l)
+static void run_poll(struct net_task *task, struct net_loop *)
 {
     struct js_shard *s = CONTAINER_OF(task, struct js_shard, poll);
-    (void)l;
     atomic_store(&s->poll_posted, false);
     storage_poll(s->host.port);
 }

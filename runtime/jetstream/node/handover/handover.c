@@ -30,7 +30,7 @@ bool handover_subscribe(const struct handover *h, struct internal_sub *box, stru
 enum delivery_verdict handover_send(const struct handover *h, struct handover_msg m)
 {
     struct account *system = js_node_system(h->shard->node);
-    struct byte_buf b = {0};
+    SCOPED_BUF b = {0};
     char subject[320], peer[9];
     raft_id_text(js_cluster_self(h->shard->node->cluster), peer);
     put_text(&b, h->name);
@@ -53,7 +53,6 @@ enum delivery_verdict handover_send(const struct handover *h, struct handover_ms
         .to = slice_str(subject), .data = buf_view(&b), .may_retry = m.request != NULL};
     enum delivery_verdict verdict =
         b.failed || system == NULL ? DELIVERY_NO : js_shard_send(h->shard, system, &out);
-    buf_free(&b);
     return verdict;
 }
 

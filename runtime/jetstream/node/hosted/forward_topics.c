@@ -133,7 +133,7 @@ static void add_copy(const struct copies *c, enum forward_way way, slice topic)
     buf_uv(c->out, sizeof QUEUES_TOPICS - 1 + topic.len);
     buf_slice(c->out, SLICE_LIT(QUEUES_TOPICS));
     buf_slice(c->out, topic);
-    struct byte_buf reply = {0};
+    SCOPED_BUF reply = {0};
     struct stored_request q = c->request;
     q.reply.deadline = q.reply.threshold < INT64_MAX - c->wall ? c->wall + q.reply.threshold : INT64_MAX;
     if (q.reply.topic.len > 0)
@@ -141,7 +141,6 @@ static void add_copy(const struct copies *c, enum forward_way way, slice topic)
     buf_uv(c->out, reply.len);
     buf_slice(c->out, buf_view(&reply));
     c->out->failed |= reply.failed;
-    buf_free(&reply);
 }
 
 static slice mapped(const struct copies *c, slice subject)

@@ -543,7 +543,7 @@ static enum queues_verdict store_copy(struct hosted_forwarder *f, const struct s
                                       const struct forward_message *original, enum forward_way way,
                                       struct stream_message m, int64_t now)
 {
-    struct byte_buf hdr = {0};
+    SCOPED_BUF hdr = {0};
     struct js_failure why = {.text = "it has passed too many domains and accounts"};
     const bool may_go_on = forward_write_headers(original, m.hdr, way, s->copies_taken == 0, m.reply, &hdr);
     m.reply = SLICE_EMPTY;
@@ -557,7 +557,6 @@ static enum queues_verdict store_copy(struct hosted_forwarder *f, const struct s
         warn(f, "is dropped", why.text);
     if (v == QUEUES_NO_ROOM)
         warn(f, "waits there", hdr.failed ? "out of memory" : why.text);
-    buf_free(&hdr);
     return v;
 }
 
@@ -583,7 +582,7 @@ static enum queues_verdict store_stamped_copy(struct hosted_forwarder *f, const 
 static void list_copies(struct hosted_forwarder *f, const struct forward_message *m, int64_t now,
                         struct byte_buf *list)
 {
-    struct byte_buf room = {0};
+    SCOPED_BUF room = {0};
     struct sealed_reply reply;
     const enum forward_response r =
         forward_responses_take(&f->responses, f->stream, f->term, m, &room, &reply);
@@ -591,7 +590,6 @@ static void list_copies(struct hosted_forwarder *f, const struct forward_message
         warn(f, "is dropped", "it is a response that has come after the export's response_threshold");
     forward_list_copies(f->stream, m, r == FORWARD_RESPONSE_PASSES ? &reply : NULL, now, list);
     list->failed |= room.failed;
-    buf_free(&room);
 }
 
 /* Returns QUEUES_STORED when no copy of the message is left to store. */
@@ -605,7 +603,7 @@ static enum queues_verdict store_copies(struct hosted_forwarder *f, struct sourc
                                              .hdr = l->hdr,
                                              .data = l->data,
                                              .stored_at = stored_at};
-    struct byte_buf list = {0};
+    SCOPED_BUF list = {0};
     list_copies(f, &original, now, &list);
     enum queues_verdict v = list.failed ? QUEUES_NO_ROOM : QUEUES_STORED;
     struct byte_reader r = byte_reader_of(buf_view(&list));
@@ -619,7 +617,6 @@ static enum queues_verdict store_copies(struct hosted_forwarder *f, struct sourc
         v = v == QUEUES_NEVER || v == QUEUES_KNOWN ? QUEUES_STORED : v;
         s->copies_taken += v == QUEUES_STORED;
     }
-    buf_free(&list);
     return v;
 }
 
@@ -776,7 +773,7 @@ static void end_term(struct hosted_forwarder *f)
 {
     table_sweep(&f->sources, drop_source, f);
     table_sweep(&f->sites, drop_site, f);
-    js_unsubscribe(&f->stream->box, f->stream->account, f->subs, sizeof f->subs / sizeof f->subs[0]);
+    js_unsubscribe(&f->stream->box, f->stream->account, f->subs, countof(f->subs));
     f->generation = f->term = 0;
     f->poll_at = f->hello_at = 0;
 }

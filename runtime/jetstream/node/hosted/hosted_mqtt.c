@@ -161,9 +161,8 @@ static struct queues_share smallest_share(void *ctx)
 /* `own` is this server. */
 typedef bool peer_feature_fn(const struct js_peer *, const struct js_peer *own);
 
-static bool knows_queues(const struct js_peer *p, const struct js_peer *own)
+static bool knows_queues(const struct js_peer *p, const struct js_peer *)
 {
-    (void)own;
     return p->is_midge;
 }
 

@@ -225,7 +225,7 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
     s->stream = h;
     s->origin_len = stream_config(h->engine)->mirror.name.len;
     internal_sub_init(&s->box, h->shard->delivery, WAITING_MSGS, WAITING_BYTES, on_internal_msg);
-    struct byte_buf identity = {0};
+    SCOPED_BUF identity = {0};
     bool ok = !stream_config(h->engine)->has_mirror ||
               hosted_file_read(h, ORIGIN, IDENTITY_MAX, &identity) == STORE_OK;
     const struct sourcing_options o = {.stream = h->engine,
@@ -246,7 +246,6 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
                                                 .log = log_line}};
     s->configured = h->shard->loop->now;
     s->engine = ok ? sourcing_new(&o, now) : NULL;
-    buf_free(&identity);
     return s;
 }
 

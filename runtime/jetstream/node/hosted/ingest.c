@@ -157,13 +157,12 @@ static bool post_unvouched(struct hosted_stream *h, struct delivery *d, struct o
 {
     struct message marked = *m;
     struct message_sizes sizes;
-    struct byte_buf hdr = {0};
+    SCOPED_BUF hdr = {0};
     marked.hdr = hosted_mqtt_mark_unvouched(m->hdr, &hdr);
     marked.body = NULL; /* The shared body still has the old headers. */
     message_sizes(&marked, &sizes);
     const bool taken = !hdr.failed && post(h, d, from, &marked);
     body_drop(marked.body);
-    buf_free(&hdr);
     return taken;
 }
 
@@ -270,7 +269,7 @@ void js_trace_report(struct hosted_stream *h, struct delivery *d, struct msg_tra
                      const struct stream_trace_event *event)
 {
     char time[TIME_TEXT_MAX];
-    struct codec_out out = js_out();
+    SCOPED_OUT out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_object(&w);
     codec_json_put_string(&w, "type", SLICE_LIT("js"));
@@ -287,7 +286,6 @@ void js_trace_report(struct hosted_stream *h, struct delivery *d, struct msg_tra
         codec_json_put_string(&w, "error", slice_str(event->error));
     codec_json_object_end(&w);
     msg_trace_part_end(part, d, codec_out_ok(&out) ? codec_out_slice(&out) : SLICE_EMPTY);
-    free(out.ptr);
 }
 
 bool js_trace_publish(struct hosted_stream *h, struct stream_publish *p, struct msg_trace_part *part,

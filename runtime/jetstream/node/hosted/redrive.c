@@ -14,11 +14,10 @@ bool hosted_redrive_listen(struct hosted_stream *h, bool leads, uint32_t tag)
     }
     if (system == NULL || h->subs.redrives != NULL)
         return true;
-    struct codec_out subject = js_account_subject(REDRIVE_PREFIX, h->account->name, slice_str(h->name));
+    SCOPED_OUT subject = js_account_subject(REDRIVE_PREFIX, h->account->name, slice_str(h->name));
     if (codec_out_ok(&subject))
         h->subs.redrives =
             internal_sub_subscribe(&h->box, system, codec_out_slice(&subject), SLICE_EMPTY, tag);
-    free(subject.ptr);
     h->subs.redrives_in = h->subs.redrives != NULL ? account_ref(system) : NULL;
     return h->subs.redrives != NULL;
 }
@@ -38,10 +37,8 @@ bool hosted_redrive_send(struct hosted_stream *h, const struct consumer_message 
         return hosted_redrive_take(h, &own, js_shard_now(h->shard));
     }
     struct account *system = js_node_system(h->shard->node);
-    struct codec_out to = js_account_subject(REDRIVE_PREFIX, h->account->name, slice_str(h->name));
+    SCOPED_OUT to = js_account_subject(REDRIVE_PREFIX, h->account->name, slice_str(h->name));
     const struct js_outgoing out = {
         .to = codec_out_slice(&to), .reply = reply, .hdr = m->hdr, .data = m->data, .after = h->account};
-    bool sent = system != NULL && codec_out_ok(&to) && js_shard_send(h->shard, system, &out) == DELIVERY_YES;
-    free(to.ptr);
-    return sent;
+    return system != NULL && codec_out_ok(&to) && js_shard_send(h->shard, system, &out) == DELIVERY_YES;
 }

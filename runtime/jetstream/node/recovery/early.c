@@ -56,19 +56,17 @@ void js_early_begin(struct js_account *a)
     files_free_list(&list);
 }
 
-static void run_ended(struct net_task *task, struct net_loop *l)
+static void run_ended(struct net_task *task, struct net_loop *)
 {
-    (void)l;
     free_early(CONTAINER_OF(task, struct early_stream, end));
 }
 
 /* [stream's loop] Lets an early stream serve if a goal has taken it over, and otherwise closes and releases
  * it. */
-static void run_end(struct net_task *task, struct net_loop *l)
+static void run_end(struct net_task *task, struct net_loop *)
 {
     const struct early_stream *e = CONTAINER_OF(task, struct early_stream, end);
     struct hosted_stream *h = e->start.goal.shard->stopped ? NULL : e->start.goal.stream;
-    (void)l;
     if (h != NULL && e->taken) {
         h->awaits_table = false;
         internal_sub_resume(&h->box);

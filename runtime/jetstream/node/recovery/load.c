@@ -128,14 +128,13 @@ static void find_stored_of(const struct js_node *n, const char *account, js_view
 
 void js_view_unserved(const struct js_node *n, js_view_absent_fn fn, void *ctx)
 {
-    struct byte_buf accounts = {0};
+    SCOPED_BUF accounts = {0};
     (void)account_dirs_list(&n->root, &accounts); /* It lists the accounts that it can read. */
     for (const char *name = NULL; (name = account_dirs_next(&accounts, name)) != NULL;) {
         const struct js_account *a = js_account_find(n, slice_str(name));
         if (a == NULL || a->state == JS_ACCOUNT_OFF)
             find_stored_of(n, name, fn, ctx);
     }
-    buf_free(&accounts);
 }
 
 /* ---- on the stream's loop ---- */
@@ -172,11 +171,10 @@ static void log_restored(const struct recovery *t)
 }
 
 /* [API loop] Records the result of opening a stored stream, and checks whether the server is ready. */
-static void run_recovered(struct net_task *task, struct net_loop *l)
+static void run_recovered(struct net_task *task, struct net_loop *)
 {
     struct recovery *t = (struct recovery *)task;
     struct js_node *n = t->node;
-    (void)l;
     set_opening(t->account, slice_str(t->name), false);
     if (!t->failed)
         js_load_mark_recovered(t->account, slice_str(t->name));
@@ -209,12 +207,11 @@ static void stream_opened(struct js_goal *g, enum js_goal_result result)
     net_post(t->node->api_loop, &t->start.post);
 }
 
-static void run_open(struct net_task *task, struct net_loop *l)
+static void run_open(struct net_task *task, struct net_loop *)
 {
     struct recovery *t = (struct recovery *)task;
     struct hosted_stream *h = t->start.goal.stream; /* The API loop may free `t` before the goal returns. */
     const struct js_shard *shard = t->start.goal.shard;
-    (void)l;
     t->begun = js_shard_now(shard);
     log_about(t->node->options.log, LOG_INF, log_stream(t->account->account->name, slice_str(t->name)),
               "  Starting restore for stream '%.*s > %s'", LOG_SLICE(t->account->account->name), t->name);
@@ -639,10 +636,9 @@ static void remove_hidden(const struct js_account *a, const char *name)
         (void)files_remove_tree(a->node->options.env->disk, dir);
 }
 
-static void mark_missing(void *ctx, slice account, const char *stream)
+static void mark_missing(void *ctx, slice, const char *stream)
 {
     struct js_account *a = ctx;
-    (void)account;
     struct js_unrecovered *l =
         find_unrecovered(a, slice_str(stream)) == NULL ? mark_unrecovered(a, stream) : NULL;
     if (l != NULL)

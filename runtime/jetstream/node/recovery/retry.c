@@ -25,9 +25,8 @@ struct js_retry {
 
 /* [stream's loop] Lets the stream remove the messages that it kept for a consumer whose removal had
  * failed. */
-static void release_backlog(struct hosted_stream *h, const struct js_args *none)
+static void release_backlog(struct hosted_stream *h, const struct js_args *)
 {
-    (void)none;
     if (hosted_stream_is_open(h))
         stream_hold_retention(h->engine, false);
 }

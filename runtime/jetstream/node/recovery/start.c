@@ -43,11 +43,9 @@ struct unserved {
 
 /* Warns that an account's stored streams do not run. In operator mode, the lookup of the account also
  * requests it from the resolver. */
-static void log_unserved(void *ctx, slice account, slice stream, const char *why)
+static void log_unserved(void *ctx, slice account, slice, const char *)
 {
     struct unserved *u = ctx;
-    (void)stream;
-    (void)why;
     if (slice_eq_str(account, u->missing))
         return;
     bool is_known = accounts_lookup(u->node->options.accounts, account) != NULL;
@@ -58,11 +56,10 @@ static void log_unserved(void *ctx, slice account, slice stream, const char *why
                     is_known ? "the account has no JetStream" : "the account is missing");
 }
 
-static void run_subscribed(struct net_task *task, struct net_loop *l)
+static void run_subscribed(struct net_task *task, struct net_loop *)
 {
     struct js_startup *s = (struct js_startup *)task;
     struct js_node *n = s->goal.shard->node;
-    (void)l;
     n->subscribing--;
     n->opening_large += s->large;
     js_start_check_ready(n);
@@ -72,10 +69,9 @@ static void run_subscribed(struct net_task *task, struct net_loop *l)
 }
 
 /* [stream's loop] Subscribes for a stored stream, and returns the task to the API loop. */
-static void run_subscribe(struct net_task *task, struct net_loop *l)
+static void run_subscribe(struct net_task *task, struct net_loop *)
 {
     struct js_startup *s = (struct js_startup *)task;
-    (void)l;
     if (!s->goal.shard->stopped) {
         s->goal.stream->awaits_table = s->open == NULL;
         if (s->open != NULL)

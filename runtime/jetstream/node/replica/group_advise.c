@@ -26,7 +26,7 @@ void group_advise(const struct group_member *m, const char *consumer, enum group
     for (int i = 0; i < 2; i++) {
         if (whom[i] == NULL || !event_is_wanted(d, whom[i], to))
             continue;
-        struct codec_out out = js_out();
+        SCOPED_OUT out = js_out();
         struct codec_json_writer w = codec_json_writer_on(&out);
         codec_json_object(&w);
         event_put_this_head(&head, &w, types[kind][consumer != NULL]);
@@ -43,7 +43,6 @@ void group_advise(const struct group_member *m, const char *consumer, enum group
             codec_json_put_string(&w, "domain", o->domain);
         codec_json_object_end(&w);
         event_send(d, whom[i], to, &out);
-        free(out.ptr);
     }
 }
 

@@ -164,11 +164,10 @@ static void on_wake(void *ctx)
 
 /* ---- from the Raft group ---- */
 
-static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft_entry *entries, size_t count)
+static void on_apply(void *ctx, uint64_t index, uint64_t, const struct raft_entry *entries, size_t count)
 {
     struct replica *r = ctx;
     const struct raft_status s = js_group_state(r->member.group);
-    (void)term;
     if (s.catching_up || s.leader == 0)
         stream_group_delayed(r->engine, s.pindex);
     for (size_t i = 0; r->founder != 0 && i < count; i++) {

@@ -45,7 +45,7 @@ static void on_log(void *ctx, int level, const char *line)
 static void on_subscribe(void *ctx, slice subject, bool on)
 {
     struct replica_repair *r = ctx;
-    for (size_t i = 0; i < sizeof r->subs / sizeof r->subs[0]; i++) {
+    for (size_t i = 0; i < countof(r->subs); i++) {
         if (on && r->subs[i] == NULL) {
             if (!js_subscribe(r->reads->box, r->reads->system, &r->subs[i], REPAIR_TAG, "%.*s",
                               ROOT_TEXT(subject)))

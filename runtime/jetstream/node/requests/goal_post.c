@@ -111,10 +111,9 @@ bool js_delete_local_consumer(struct js_account *a, struct catalog_consumer *c, 
 
 /* [stream's loop] Releases the stream after its last goal, unless the shard has stopped and so has released
  * all its streams. Frees the goal. */
-static void release_stream(struct net_task *task, struct net_loop *l)
+static void release_stream(struct net_task *task, struct net_loop *)
 {
     struct js_goal *g = CONTAINER_OF(task, struct js_goal, post);
-    (void)l;
     if (!g->shard->stopped)
         hosted_stream_release(g->stream);
     js_goal_free(g);

@@ -123,7 +123,7 @@ static enum store_rc rewrite_meta(struct unpacker *s)
     enum store_rc rc = STORE_CORRUPT;
     if (meta_read(s->host.disk, s->place, &key, true, &o->store.keys, o->store.name, &file) == META_GOOD &&
         stream_meta_read(buf_view(&file.json), false, &created, &old, &why)) {
-        struct codec_out meta = js_out();
+        SCOPED_OUT meta = js_out();
         struct stream_config next = {.max_msgs = 0}; /* stream_meta_read fills it in below. */
         stream_config_free(&old);
         s->created = s->assigned ? s->created : created;
@@ -135,7 +135,6 @@ static enum store_rc rewrite_meta(struct unpacker *s)
         if (rc == STORE_OK && !slice_eq(codec_out_slice(&meta), buf_view(&file.json)))
             rc = meta_write(s->host.disk, s->place, &key, file.encrypted ? &file.key : NULL, s->host.random,
                             s->host.random_ctx, codec_out_slice(&meta));
-        free(meta.ptr);
     }
     if (files_trouble(file.fault_rc))
         rc = file.fault_rc;
@@ -194,7 +193,7 @@ static void remove_temporary_files(void *ctx)
 }
 
 /* [job] Returns whether the account and the server have room for a stream of `bytes`. */
-static bool admit(void *ctx, uint64_t msgs, uint64_t bytes)
+static bool admit(void *ctx, uint64_t, uint64_t bytes)
 {
     struct js_restore *r = ctx;
     bool memory = r->config.storage == STORE_MEMORY;
@@ -204,7 +203,6 @@ static bool admit(void *ctx, uint64_t msgs, uint64_t bytes)
     uint64_t local =
         bytes - (r->unpacker.restore != NULL ? MIN(bytes, restore_diverted(r->unpacker.restore)) : 0);
     in_all -= memory ? 0 : tier_service_cached(r->node->options.tier);
-    (void)msgs;
     /* A server accepts a message while it is below its limit, so the backed-up stream can have exceeded that
      * limit by one message. */
     int64_t message = atomic_load(&r->node->max_payload);

@@ -93,12 +93,11 @@ static void start_delete(struct js_account *a, struct js_task *t)
 
 static void start_restore(struct js_account *a, struct js_task *t)
 {
-    struct codec_out subject = js_out();
+    SCOPED_OUT subject = js_out();
     if (js_retry_free_name(a, t->stream, SLICE_EMPTY) && js_restore_begin(a, t, NULL, &subject))
         js_api_done(t, &(struct js_task_result){.object = codec_out_slice(&subject)}, js_node_wall(a->node));
     else
         js_task_end(a->node, t, JS_ERR_INSUFFICIENT_RESOURCES);
-    free(subject.ptr);
 }
 
 /* Returns true if a new stream would be encrypted with a key that opens no stored stream. A member does not

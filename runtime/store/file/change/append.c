@@ -91,9 +91,8 @@ static void describe_message(struct block *b, const struct store_append *a, uint
                 b->draft != NULL ? draft_add(b, &r, notes) : signature_of_subject(a->subject));
 }
 
-enum store_rc fs_append(struct store *s, const struct store_append *a, int64_t now, uint64_t *out)
+enum store_rc fs_append(struct store *s, const struct store_append *a, int64_t, uint64_t *out)
 {
-    (void)now;
     struct file_store *fs = fs_of(s);
     uint64_t size = record_size(a->subject.len, a->hdr.len, a->data.len);
     enum store_rc rc = check_append(fs, a, size);

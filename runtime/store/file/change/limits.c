@@ -153,9 +153,8 @@ struct excess {
     struct limit_work *work;
 };
 
-static bool note_excess(void *ctx, slice subject, struct subject_entry *e)
+static bool note_excess(void *ctx, slice, struct subject_entry *e)
 {
-    (void)subject;
     const struct excess *x = ctx;
     struct limit_work *w = x->work;
     if (e->msgs <= x->max)

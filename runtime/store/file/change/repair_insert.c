@@ -120,7 +120,7 @@ static uint64_t count_live(const struct block *b, const struct byte_buf *content
 
 enum store_rc fs_repair_clean_block(struct block *b, bool *whole)
 {
-    struct byte_buf content = {0};
+    SCOPED_BUF content = {0};
     enum store_rc rc = content_new(&content);
     if (rc == STORE_OK)
         rc = block_load_into(b, &content);
@@ -130,7 +130,6 @@ enum store_rc fs_repair_clean_block(struct block *b, bool *whole)
         rc = replace_block_file(b, &content);
         b->damaged = rc != STORE_OK || !*whole;
     }
-    buf_free(&content);
     return rc;
 }
 
@@ -372,7 +371,7 @@ static enum store_rc insert_some(struct file_store *fs, struct batch *batch, siz
 static enum store_rc insert_all(struct file_store *fs, const struct store_msg *msgs, size_t count,
                                 bool prepends, uint64_t *inserted)
 {
-    struct byte_buf content = {0};
+    SCOPED_BUF content = {0};
     enum store_rc rc = count > 0 ? content_new(&content) : STORE_OK;
     for (size_t done = 0; rc == STORE_OK && done < count;) {
         struct batch batch = {.msgs = msgs + done, .prepends = prepends, .content = &content};
@@ -380,7 +379,6 @@ static enum store_rc insert_all(struct file_store *fs, const struct store_msg *m
         done += batch.count;
         *inserted += rc == STORE_OK ? batch.count : 0;
     }
-    buf_free(&content);
     return rc;
 }
 
@@ -453,7 +451,7 @@ static enum store_rc drop_records_below_first(struct file_store *fs, struct bloc
 {
     struct image *m;
     struct record r;
-    struct byte_buf content = {0};
+    SCOPED_BUF content = {0};
     bool any = false;
     enum store_rc rc = block_load(b, &m);
     for (size_t at = 0; rc == STORE_OK && record_peek(m->buf->bytes + at, m->len - at, &r) == RECORD_GOOD;
@@ -464,7 +462,6 @@ static enum store_rc drop_records_below_first(struct file_store *fs, struct bloc
     }
     if (any)
         rc = replace_block_file(b, &content);
-    buf_free(&content);
     return rc;
 }
 

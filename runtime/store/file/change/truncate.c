@@ -198,7 +198,7 @@ struct live_runs {
     struct live_run {
         uint64_t first;
         uint64_t last;
-    } * run;
+    } *run;
     size_t count;
     size_t cap;
 };
@@ -257,12 +257,9 @@ static enum store_rc reload_cut(struct file_store *fs, const struct live_runs *l
     return rc;
 }
 
-enum store_rc fs_truncate(struct store *s, uint64_t last, int64_t now, size_t budget,
-                          struct store_cursor *cursor)
+enum store_rc fs_truncate(struct store *s, uint64_t last, int64_t now, size_t, struct store_cursor *)
 {
     BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
-    (void)budget;
-    (void)cursor;
     struct file_store *fs = fs_of(s);
     if (fs->closed)
         return STORE_CLOSED;

@@ -21,7 +21,7 @@ size_t block_key_context(const struct block *b, char *out, size_t cap)
 enum store_rc block_load_key_file(struct block *b, const char *path)
 {
     char context[512];
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     enum store_rc rc = files_read(b->fs->host.disk, path, 4096, &file);
     if (rc == STORE_OK) {
         slice ctx = slice_make(context, block_key_context(b, context, sizeof context));
@@ -29,7 +29,6 @@ enum store_rc block_load_key_file(struct block *b, const char *path)
         b->key_loaded = rc == STORE_OK;
         b->plain_file = false;
     }
-    buf_free(&file);
     return rc;
 }
 
@@ -50,13 +49,10 @@ enum store_rc block_load_key(struct block *b)
  * after block into one buffer keeps its memory. */
 static enum store_rc expand(struct byte_buf *out)
 {
-    struct byte_buf packed = {0};
+    SCOPED_BUF packed = {0};
     buf_slice(&packed, buf_view(out));
     out->len = 0;
-    enum store_rc rc =
-        packed.failed ? STORE_NO_MEMORY : envelope_open(buf_view(&packed), BLOCK_FILE_MAX, out);
-    buf_free(&packed);
-    return rc;
+    return packed.failed ? STORE_NO_MEMORY : envelope_open(buf_view(&packed), BLOCK_FILE_MAX, out);
 }
 
 /* Replaces the bytes of the file in `out` by the plain content. */
@@ -291,13 +287,12 @@ enum store_rc block_load(struct block *b, struct image **out)
         image_touch(b->fs->host.cache, *out);
         return STORE_OK;
     }
-    struct byte_buf plain = {0};
+    SCOPED_BUF plain = {0};
     enum store_rc rc = read_content(b, &plain);
     if (rc == STORE_OK)
         rc = adopt(b, &plain, out);
     if (rc == STORE_OK)
         image_touch(b->fs->host.cache, *out);
-    buf_free(&plain);
     return rc;
 }
 
@@ -315,7 +310,7 @@ enum store_rc block_load_into(struct block *b, struct byte_buf *plain)
 
 enum store_rc block_learn(struct block *b)
 {
-    struct byte_buf plain = {0};
+    SCOPED_BUF plain = {0};
     struct block_file f = {0};
     enum store_rc rc = read_file(b, &f, &plain);
     if (rc == STORE_OK)
@@ -325,7 +320,6 @@ enum store_rc block_learn(struct block *b)
     places_take_pieces(b, f.piece, f.piece_count);
     if (rc == STORE_OK && !b->tombs_known && b->places.known) /* else there is damage */
         tombstones_learn(b, buf_view(&plain));
-    buf_free(&plain);
     return rc;
 }
 

@@ -132,7 +132,7 @@ static enum store_rc read_window(struct block *b, size_t i, bool cached, struct 
     }
     if (cached && e.len > INLINE_READ_MAX)
         return STORE_AGAIN;
-    struct byte_buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     char path[DISK_PATH_MAX];
     enum store_rc rc = block_load_key(b);
     block_path(b, ".blk", path);
@@ -141,7 +141,6 @@ static enum store_rc read_window(struct block *b, size_t i, bool cached, struct 
                        cached, &bytes);
     if (rc == STORE_OK)
         rc = windows_adopt(b, i, e.plain, buf_view(&bytes));
-    buf_free(&bytes);
     *out = b->places.place[i].window;
     return rc;
 }

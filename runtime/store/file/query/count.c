@@ -27,9 +27,8 @@ static bool tally_last(void *ctx, slice subject, struct subject_entry *e)
     return true;
 }
 
-static bool tally_subject(void *ctx, slice subject, struct subject_entry *e)
+static bool tally_subject(void *ctx, slice, struct subject_entry *e)
 {
-    (void)subject;
     struct tally *t = ctx;
     if (e->first >= t->from)
         t->count += e->msgs;

@@ -166,9 +166,8 @@ struct bounds {
     uint64_t last;
 };
 
-static bool widen(void *ctx, slice subject, struct subject_entry *e)
+static bool widen(void *ctx, slice, struct subject_entry *e)
 {
-    (void)subject;
     struct bounds *b = ctx;
     b->first = e->first < b->first ? e->first : b->first;
     b->last = e->last > b->last ? e->last : b->last;

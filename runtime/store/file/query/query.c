@@ -117,9 +117,8 @@ struct loose_ends {
     uint64_t first, last;
 };
 
-static bool note_loose(void *ctx, slice subject, struct subject_entry *e)
+static bool note_loose(void *ctx, slice, struct subject_entry *e)
 {
-    (void)subject;
     struct loose_ends *l = ctx;
     if (!(l->firsts && e->first_bound) && !(e->last_bound && e->last >= l->least && e->last <= l->most))
         return true;
@@ -155,9 +154,8 @@ static enum store_rc tighten(struct block *b, const struct loose_ends *l)
 }
 
 /* The pass was broken off: the lasts that it has set may be too low. */
-static bool loosen(void *ctx, slice subject, struct subject_entry *e)
+static bool loosen(void *ctx, slice, struct subject_entry *e)
 {
-    (void)subject;
     const struct loose_ends *l = ctx;
     if (e->last >= l->first && e->last <= l->last) {
         e->last = l->last;

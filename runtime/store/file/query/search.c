@@ -40,24 +40,22 @@ struct nearest {
     uint64_t seq; /* No match comes before this sequence, in the direction of the search. */
 };
 
-static bool note_above(void *ctx, slice subject, struct subject_entry *e)
+static bool note_above(void *ctx, slice, struct subject_entry *e)
 {
     struct nearest *n = ctx;
     uint64_t at = n->search->at;
     bool two = e->msgs == 2 && !e->first_bound && !e->last_bound;
     uint64_t seq = e->last < at ? UINT64_MAX : e->first >= at ? e->first : two ? e->last : at;
-    (void)subject;
     n->seq = seq < n->seq ? seq : n->seq;
     return n->seq != at;
 }
 
-static bool note_below(void *ctx, slice subject, struct subject_entry *e)
+static bool note_below(void *ctx, slice, struct subject_entry *e)
 {
     struct nearest *n = ctx;
     uint64_t at = n->search->at;
     bool two = e->msgs == 2 && !e->first_bound && !e->last_bound;
     uint64_t seq = e->first > at ? 0 : e->last <= at ? e->last : two ? e->first : at;
-    (void)subject;
     n->seq = seq > n->seq ? seq : n->seq;
     return n->seq != at;
 }

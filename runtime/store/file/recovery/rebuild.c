@@ -296,13 +296,12 @@ static void move_aside(struct rebuild *rb, struct block *b)
 static enum store_rc copy_aside(const struct block *b, const char *suffix, const char *new_suffix)
 {
     char path[DISK_PATH_MAX];
-    struct byte_buf stored = {0};
+    SCOPED_BUF stored = {0};
     block_path(b, suffix, path);
     enum store_rc rc = files_read(b->fs->host.disk, path, UINT32_MAX, &stored);
     block_path(b, new_suffix, path);
     if (rc == STORE_OK)
         rc = files_write(b->fs->host.disk, path, buf_view(&stored), b->fs->msgs);
-    buf_free(&stored);
     return rc == STORE_NOT_FOUND ? STORE_OK : rc;
 }
 

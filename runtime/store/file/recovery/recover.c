@@ -1,6 +1,7 @@
 /* Opening: what lies on disk becomes the state in memory. */
 #include "store/file/recovery/recovery.h"
 
+#include "base/array.h"
 #include "store/file/load/doubt.h"
 #include "store/file/write/notes.h"
 #include "store/file/load/salvage.h"
@@ -57,12 +58,11 @@ static bool has_intact_record(const struct block *b, struct byte_buf *plain)
 /* The block's file has a record (or a compressed form) under the key that is loaded now. */
 static enum store_rc key_fits(struct block *b, bool *fits)
 {
-    struct byte_buf plain = {0};
+    SCOPED_BUF plain = {0};
     enum store_rc rc = block_load_key(b);
     if (rc == STORE_OK)
         rc = block_read_plain(b, &plain);
     *fits = rc == STORE_OK && (b->compressed || has_intact_record(b, &plain));
-    buf_free(&plain);
     return files_trouble(rc) ? rc : STORE_OK;
 }
 
@@ -131,7 +131,7 @@ static enum store_rc tidy_folder(struct file_store *fs, const struct files_list 
         static const char *const stale[] = {".idx", ".blk.tmp", ".new", ".key.tmp", ".key.new.tmp"};
         char path[DISK_PATH_MAX];
         bool gone = false;
-        for (size_t k = 0; k < sizeof stale / sizeof stale[0]; k++)
+        for (size_t k = 0; k < countof(stale); k++)
             gone |= fs_block_number(l->names[i], stale[k]) != 0;
         bool is_list = !l->is_dir[i] && strcmp(l->names[i], INHERITED_FILE) == 0;
         if (is_list && fs->generation == 0)

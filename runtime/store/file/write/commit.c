@@ -493,13 +493,12 @@ static bool take_unlinks(struct file_store *fs, struct commit *c)
 static enum store_rc add_name(struct block *b, struct storage_edits *edits)
 {
     char path[DISK_PATH_MAX];
-    struct byte_buf key = {0};
+    SCOPED_BUF key = {0};
     block_path(b, ".key", path);
     enum store_rc rc =
         b->fs->encrypted ? files_read(b->fs->host.disk, path, DISK_PAGE, &key) : STORE_NOT_FOUND;
     if (rc == STORE_OK)
         storage_edits_add(edits, JOURNAL_PUT, path, NULL, 0, buf_view(&key));
-    buf_free(&key);
     block_path(b, ".blk", path);
     storage_edits_add(edits, JOURNAL_WRITE, path, NULL, 0, SLICE_EMPTY);
     return rc == STORE_NOT_FOUND ? STORE_OK : rc;

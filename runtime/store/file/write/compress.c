@@ -14,7 +14,7 @@ static struct compression *compression_of(struct block_job *j)
 static enum store_rc run_compression(struct block_job *j)
 {
     struct compression *c = compression_of(j);
-    struct byte_buf plain = {0};
+    SCOPED_BUF plain = {0};
     enum store_rc rc = block_job_read(j, &plain);
     if (rc == STORE_OK && !j->file.compressed)
         rc = envelope_seal(buf_view(&plain), &c->sealed);
@@ -24,7 +24,6 @@ static enum store_rc run_compression(struct block_job *j)
         p->piece = envelope_pieces(buf_view(&c->sealed), &p->piece_count);
         block_job_stage(j, buf_view(&c->sealed));
     }
-    buf_free(&plain);
     return rc;
 }
 

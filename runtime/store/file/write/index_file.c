@@ -171,7 +171,7 @@ bool fs_shares_stop(const struct file_store *fs)
 
 enum store_rc fs_write_index(struct file_store *fs)
 {
-    struct byte_buf out = {0};
+    SCOPED_BUF out = {0};
     upkeep_cancel_index(fs);
     enum store_rc rc = fs_encode_index(fs, &out);
     if (rc == STORE_OK && out.len > 0)
@@ -180,7 +180,6 @@ enum store_rc fs_write_index(struct file_store *fs)
         fs->index_stale = false;
         fs->index_on_disk = true;
     }
-    buf_free(&out);
     return rc;
 }
 
@@ -407,14 +406,13 @@ static const char *unwrap(struct file_store *fs, struct byte_buf *file, bool *ke
 /* A start that has changed the encryption rebuilds the state, but must not lose the file's removals. */
 static enum store_rc offer_former(struct file_store *fs, slice sealed)
 {
-    struct byte_buf plain = {0};
+    SCOPED_BUF plain = {0};
     enum store_rc rc = STORE_OK;
     if (fs->inherited.former == FORMER_PLAIN)
         rc = inherited_offer(fs, sealed);
     else if (fs->inherited.former == FORMER_KEY && crypt_open(&fs->inherited.former_key, sealed, &plain))
         rc = inherited_offer(fs, buf_view(&plain));
     rc = plain.failed ? STORE_NO_MEMORY : rc;
-    buf_free(&plain);
     return rc;
 }
 

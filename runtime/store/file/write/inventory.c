@@ -143,7 +143,7 @@ static bool add_changes(struct file_store *fs, struct storage_job *job, const st
     struct inventory *v = &fs->inventory;
     struct block_list list;
     struct listed_losses losses = {0};
-    struct byte_buf frame = {0};
+    SCOPED_BUF frame = {0};
     assert(v->job == NULL);
     bool is_first = v->state != INVENTORY_CURRENT || v->size > 2 * v->first_frame + APPENDED_MIN;
     bool ok = list_blocks(fs, named, releases, &list) && fs_list_losses(fs, &losses);
@@ -161,7 +161,6 @@ static bool add_changes(struct file_store *fs, struct storage_job *job, const st
         free(list.items);
     }
     free(losses.ranges);
-    buf_free(&frame);
     return ok;
 }
 

@@ -493,7 +493,7 @@ static enum store_rc open_reader(struct file_store *fs, uint64_t number, struct 
 
 static enum store_rc read_frames(struct reader *r, store_notes_fn fn, void *ctx)
 {
-    struct byte_buf plain = {0};
+    SCOPED_BUF plain = {0};
     enum store_rc rc = STORE_OK;
     while (rc == STORE_OK) {
         plain.len = 0;
@@ -504,7 +504,6 @@ static enum store_rc read_frames(struct reader *r, store_notes_fn fn, void *ctx)
         if (rc == STORE_OK)
             rc = next_frame(r);
     }
-    buf_free(&plain);
     return rc == STORE_EOF ? STORE_OK : rc;
 }
 

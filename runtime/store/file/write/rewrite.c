@@ -133,7 +133,7 @@ enum store_rc block_rewrite(struct block *b, slice plain, bool compress)
 {
     BLOCKING_EXEMPT(SYNC_FOR_REWRITE);
     struct block_file form = {0};
-    struct byte_buf out = {0};
+    SCOPED_BUF out = {0};
     compress = compress && plain.len >= 8;
     enum store_rc rc = outer_form(plain, compress, &out, &form);
     if (rc == STORE_OK)
@@ -145,7 +145,6 @@ enum store_rc block_rewrite(struct block *b, slice plain, bool compress)
         rc = settle_names(b);
     }
     free(form.piece);
-    buf_free(&out);
     return rc;
 }
 

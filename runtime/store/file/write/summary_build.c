@@ -166,7 +166,7 @@ static bool add_records(struct summary_builder *builder, slice plain)
 static enum store_rc build_from_file(struct summary_job *s)
 {
     struct block_job *j = &s->job;
-    struct byte_buf plain = {0};
+    SCOPED_BUF plain = {0};
     s->builder = summary_builder_new(s->seed);
     enum store_rc rc = block_job_read(j, &plain);
     if (rc == STORE_OK) {
@@ -178,7 +178,6 @@ static enum store_rc build_from_file(struct summary_job *s)
             !add_records(s->builder, buf_view(&plain)))
             rc = STORE_INVALID;
     }
-    buf_free(&plain);
     return rc;
 }
 

@@ -44,7 +44,7 @@ void fs_encode_ttls(struct file_store *fs, struct byte_buf *out)
 static enum store_rc write_ttls(struct file_store *fs)
 {
     char path[DISK_PATH_MAX];
-    struct byte_buf b = {0}, there = {0};
+    SCOPED_BUF b = {0}, there = {0};
     files_path(path, fs->msgs, "thw.db");
     fs_encode_ttls(fs, &b);
     enum store_rc rc = b.failed ? STORE_NO_MEMORY : STORE_OK;
@@ -53,8 +53,6 @@ static enum store_rc write_ttls(struct file_store *fs)
                               slice_eq(buf_view(&there), buf_view(&b));
     if (rc == STORE_OK && !is_unchanged)
         rc = fs_write_at_close(fs, "thw.db", buf_view(&b));
-    buf_free(&there);
-    buf_free(&b);
     return rc;
 }
 
@@ -81,7 +79,7 @@ static enum store_rc read_ttls(struct file_store *fs, uint64_t *stamp)
 {
     char path[DISK_PATH_MAX];
     files_path(path, fs->msgs, "thw.db");
-    struct byte_buf b = {0};
+    SCOPED_BUF b = {0};
     *stamp = 0;
     enum store_rc rc = files_read(fs->host.disk, path, 1ULL << 32, &b);
     if (rc == STORE_NOT_FOUND || rc == STORE_OK) {
@@ -108,7 +106,6 @@ static enum store_rc read_ttls(struct file_store *fs, uint64_t *stamp)
             }
         }
     }
-    buf_free(&b);
     return rc;
 }
 

@@ -171,11 +171,10 @@ const struct flag bench_stream_flags[] = {
     FLAGS_END,
 };
 
-#define REQUEST                                                          \
-    {                                                                    \
-        "request req", "[SUBJECT]", run_requests, bench_flags, NULL,     \
-            "Send requests. Without SUBJECT it also answers them.", NULL \
-    }
+#define REQUEST                                                                          \
+    {"request req", "[SUBJECT]", run_requests,                                           \
+     bench_flags,   NULL,        "Send requests. Without SUBJECT it also answers them.", \
+     NULL}
 
 static const struct command service_commands[] = {
     REQUEST,

@@ -50,10 +50,9 @@ static double seconds(void)
 
 /* ---- receiving ---- */
 
-static void check_status(struct wire *w, const struct codec_server_msg *m)
+static void check_status(struct wire *, const struct codec_server_msg *m)
 {
     slice status = slice_from(slice_first(m->payload, m->hdr_size), strlen("NATS/1.0"));
-    (void)w;
     if (slice_starts(status, SLICE_LIT(" 503")))
         cli_fail(CLI_NO_REPLY, "no responders on %.*s", CLI_S(run.t->subject));
     if (slice_starts(status, SLICE_LIT(" ")))

@@ -1,5 +1,6 @@
 #include "server/commands/cli/declare/config.h"
 
+#include "base/array.h"
 #include "jetstream/config/consumer_settings.h"
 #include "server/commands/cli/arguments.h"
 #include "server/commands/cli/json.h"
@@ -132,7 +133,7 @@ static slice readable_number(const struct codec_json_field *f, slice json)
     size_t unit = 0;
     if (n > 0 && n < INT64_MAX / 4 && config_field_is_duration(f))
         return json_of_text(n % DAY == 0 ? cli_format("%lldd", (long long)(n / DAY)) : output_duration(n));
-    for (; n > 0 && n % 1024 == 0 && unit < sizeof units / sizeof units[0] && config_field_is_size(f); unit++)
+    for (; n > 0 && n % 1024 == 0 && unit < countof(units) && config_field_is_size(f); unit++)
         n /= 1024;
     return unit > 0 ? cli_format("\"%lld%s\"", (long long)n, units[unit - 1]) : json;
 }

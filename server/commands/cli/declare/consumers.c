@@ -1,4 +1,5 @@
 /* Checks a stream's consumers, each alone and all together. */
+#include "base/array.h"
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/arguments.h"
 #include "server/commands/cli/declare/declare_private.h"
@@ -62,7 +63,7 @@ static void check_consumer(struct item *c, const struct item *stream)
         c->wanted = config_inherit(kind.stream, c->wanted);
         item_compare(c, &own);
     }
-    for (size_t i = 0; i < sizeof inherited / sizeof inherited[0] && item_is_changed(c); i++) {
+    for (size_t i = 0; i < countof(inherited) && item_is_changed(c); i++) {
         if (limit_of(stream, inherited[i]) > 0 && json_get_int(c->wanted, inherited[i]) == 0) {
             c->wanted = json_set(c->wanted, inherited[i], json_of_int(limit_of(stream, inherited[i])));
             item_compare(c, &own);
@@ -104,7 +105,7 @@ static int64_t check_limits(const struct item *stream, const struct item *consum
 {
     int64_t count = 0;
     for (const struct item *c = consumers; c != NULL; c = c->next, count++) {
-        for (size_t i = 0; i < sizeof inherited / sizeof inherited[0]; i++) {
+        for (size_t i = 0; i < countof(inherited); i++) {
             int64_t limit = limit_of(stream, inherited[i]);
             if (limit > 0 && json_get_int(c->wanted, inherited[i]) > limit &&
                 limit != json_get_int(json_get(stream->changes.before, "consumer_limits"), inherited[i]))

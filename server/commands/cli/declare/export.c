@@ -132,7 +132,7 @@ static slice without_unmet_limits(const struct item *s, slice config, const stru
         if (!is_exported(c))
             continue;
         count++;
-        for (size_t i = 0; i < sizeof inherited / sizeof inherited[0]; i++) {
+        for (size_t i = 0; i < countof(inherited); i++) {
             const char *limit = cli_str(cli_format("consumer_limits.%s", inherited[i]));
             const int64_t most = json_get_int(config, limit), own = json_get_int(c->config, inherited[i]);
             if (most > 0 && (own == 0 || own > most))

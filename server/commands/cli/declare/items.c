@@ -1,4 +1,5 @@
 /* What the kinds of items are called, and what a new one starts with. */
+#include "base/array.h"
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/bucket.h"
 #include "server/commands/cli/declare/declare_private.h"
@@ -90,7 +91,7 @@ static const struct {
 
 slice item_field_of(enum item_kind kind, slice key)
 {
-    for (size_t i = 0; i < sizeof aliases / sizeof aliases[0]; i++) {
+    for (size_t i = 0; i < countof(aliases); i++) {
         if ((aliases[i].kinds >> kind & 1) != 0 && slice_eq_str(key, aliases[i].key))
             return slice_str(aliases[i].field);
     }
@@ -99,7 +100,7 @@ slice item_field_of(enum item_kind kind, slice key)
 
 slice item_key_of(enum item_kind kind, slice field)
 {
-    for (size_t i = 0; i < sizeof aliases / sizeof aliases[0]; i++) {
+    for (size_t i = 0; i < countof(aliases); i++) {
         if ((aliases[i].kinds >> kind & 1) != 0 && slice_eq_str(field, aliases[i].field))
             return slice_str(aliases[i].key);
     }

@@ -22,10 +22,9 @@ static void parse(slice json, struct stream_config *into)
         cli_fail(CLI_FAILED, "stream %.*s: %s", CLI_S(json_get_text(json, "name")), f.text);
 }
 
-static const struct stream_config *find_planned(void *ctx, slice name)
+static const struct stream_config *find_planned(void *, slice name)
 {
     const struct item *item = names_get(&streams, name);
-    (void)ctx;
     return item != NULL ? &item->planned : NULL;
 }
 

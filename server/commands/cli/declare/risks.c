@@ -1,5 +1,6 @@
 #include "server/commands/cli/declare/risks.h"
 
+#include "base/array.h"
 #include "base/time_text.h"
 #include "interest/transform.h"
 #include "server/commands/cli/api.h"
@@ -178,7 +179,7 @@ static void add_irreversible_risks(struct risks *r, const struct config_changes 
     long long copies = json_get_int(c->before, "num_replicas"), left = json_get_int(c->after, "num_replicas");
     if (is_turned_on(c, "sealed"))
         add_risk(r, RISK_SEALS, "a sealed stream never takes or removes a message again");
-    for (size_t i = is_turned_on(c, "sealed") ? 2 : 0; i < sizeof switches / sizeof switches[0]; i++) {
+    for (size_t i = is_turned_on(c, "sealed") ? 2 : 0; i < countof(switches); i++) {
         if (is_turned_on(c, switches[i]))
             add_risk(r, RISK_FINAL, "%s cannot be turned off again", switches[i]);
     }

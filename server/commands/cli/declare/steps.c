@@ -1,5 +1,6 @@
 /* Orders the requests for one stream and its consumers, so that no state between them is refused, or removes
  * messages that the file's end state keeps. */
+#include "base/array.h"
 #include "server/commands/cli/declare/declare_private.h"
 #include "server/commands/cli/json.h"
 #include "server/commands/cli/stream_change.h"
@@ -67,7 +68,7 @@ static slice config_before_consumers(const struct item *s)
     if (s->planned.retention == RETENTION_INTEREST)
         config = gains_messages(s) ? config_for_consumers_only(s)
                                    : json_set(config, "retention", json_get(before, "retention"));
-    for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++) {
+    for (size_t i = 0; i < countof(limits); i++) {
         int64_t was = json_get_int(before, limits[i]), is = json_get_int(config, limits[i]);
         if (is > 0 && (was <= 0 || is < was) && (i < 2 || s->planned.retention == RETENTION_LIMITS))
             config = json_set(config, limits[i], json_get(before, limits[i]));

@@ -82,9 +82,8 @@ static void open_target(const char *path)
         path_check(fchmod(fileno(download.to), st.st_mode & 0777) == 0, "create", path);
 }
 
-static bool take_chunk(void *ctx, const struct nats_message *m, const struct codec_ack_reply *place)
+static bool take_chunk(void *, const struct nats_message *m, const struct codec_ack_reply *)
 {
-    (void)ctx, (void)place;
     interrupt_check();
     object_digest_add(m->payload);
     file_append(download.to, m->payload, download.path);

@@ -45,11 +45,10 @@ static struct {
     size_t count;
 } listing;
 
-static bool collect(void *ctx, const struct nats_message *m, const struct codec_ack_reply *place)
+static bool collect(void *, const struct nats_message *m, const struct codec_ack_reply *place)
 {
     slice record = record_of(m, place), name = json_get_text(record, "name");
     struct listed *l = malloc(sizeof *l + name.len + record.len);
-    (void)ctx;
     if (l == NULL)
         cli_fail(CLI_FAILED, "out of memory");
     l->next = listing.last;

@@ -41,7 +41,7 @@ struct exemption {
 #define COPY_ENDS  "^(delete [MGH]|update [MG] .*('mirror':null|'sources':))"
 #define AGES       "'max_age':[1-9]|TTL':'(40|100)|expire_after|Schedule':'(@at <in .?3>|@every 166|55 )"
 #define DELAYS     "NAK_45|backoff':'45s"
-#define TIMED      AGES "|'(ack_wait|backoff)':.?(47|107)0|" DELAYS "|'duplicate_window':31|<in 35>|" INACTIVITY
+#define TIMED AGES "|'(ack_wait|backoff)':.?(47|107)0|" DELAYS "|'duplicate_window':31|<in 35>|" INACTIVITY
 
 /* clang-format off */
 static const struct exemption exemptions[] = {

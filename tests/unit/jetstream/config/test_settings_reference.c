@@ -17,10 +17,8 @@ struct setting {
 #define MINUTE "60000000000"
 #define PUSH   "'deliver_subject':'work',"
 #define GROUPS "'priority_groups':['a'],"
-#define ROW(name_, example_, meaning_, ...)                                        \
-    {                                                                              \
-        .name = (name_), .example = (example_), .meaning = (meaning_), __VA_ARGS__ \
-    }
+#define ROW(name_, example_, meaning_, ...) \
+    {.name = (name_), .example = (example_), .meaning = (meaning_), __VA_ARGS__}
 
 /* clang-format off */
 static const struct setting stream_settings[] = {

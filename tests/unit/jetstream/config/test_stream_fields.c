@@ -18,10 +18,7 @@ static const struct field {
     const char *invalid; /* a value, and perhaps more members, that validation refuses; NULL: there is none */
     const char *needs;   /* other members that the value requires; NULL: none */
 } fields[] = {
-#define ROW(name_, value_, flags_, ...)                                    \
-    {                                                                      \
-        .name = (name_), .value = (value_), .flags = (flags_), __VA_ARGS__ \
-    }
+#define ROW(name_, value_, flags_, ...) {.name = (name_), .value = (value_), .flags = (flags_), __VA_ARGS__}
     /* clang-format off */
     ROW("name", "'T'", 0, .invalid = "'a.b'"),
     ROW("description", "'text'", 0, .invalid = NULL),

@@ -42,38 +42,14 @@ struct step {
     const char *want;
 };
 
-#define PUT(subject)              \
-    {                             \
-        subject, NULL, NULL, NULL \
-    }
-#define STATE(want)                \
-    {                              \
-        "?state", NULL, NULL, want \
-    }
-#define GET(seq, want)          \
-    {                           \
-        "?get", seq, NULL, want \
-    }
-#define WAIT(ms)                \
-    {                           \
-        "?wait", ms, NULL, NULL \
-    }
-#define PURGE(filter, below, want)    \
-    {                                 \
-        "?purge", filter, below, want \
-    }
-#define DIRECT(subject, body, want)    \
-    {                                  \
-        "?direct", subject, body, want \
-    }
-#define DELETE(seq, want)          \
-    {                              \
-        "?delete", seq, NULL, want \
-    }
-#define COPIES(want)                \
-    {                               \
-        "?copies", NULL, NULL, want \
-    }
+#define PUT(subject)                {subject, NULL, NULL, NULL}
+#define STATE(want)                 {"?state", NULL, NULL, want}
+#define GET(seq, want)              {"?get", seq, NULL, want}
+#define WAIT(ms)                    {"?wait", ms, NULL, NULL}
+#define PURGE(filter, below, want)  {"?purge", filter, below, want}
+#define DIRECT(subject, body, want) {"?direct", subject, body, want}
+#define DELETE(seq, want)           {"?delete", seq, NULL, want}
+#define COPIES(want)                {"?copies", NULL, NULL, want}
 
 struct stream_rig {
     struct stream *stream;

@@ -114,7 +114,7 @@ static void leave(struct reader *r, bool deleted)
 {
     stream_consumer_leave(r->rig->stream, r->member, deleted);
     consumer_free(r->c);
-    consumer_store_close(r->state, r->rig->now);
+    (void)consumer_store_close(r->state, r->rig->now);
     consumer_config_free(&r->config);
     stream_turn(r->rig->stream, r->rig->now);
 }

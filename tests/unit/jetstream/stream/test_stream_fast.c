@@ -9,10 +9,7 @@
 #define GAP(last, seq)   "{\"type\":\"gap\",\"last_seq\":" #last ",\"seq\":" #seq "}\n"
 #define DONE(seq, id, n) "{\"stream\":\"S\",\"seq\":" #seq ",\"batch\":\"" id "\",\"count\":" #n "}\n"
 /* id, flow, gap mode, sequence, operation */
-#define FAST(place, hdr, want)    \
-    {                             \
-        "?fast", hdr, place, want \
-    }
+#define FAST(place, hdr, want) {"?fast", hdr, place, want}
 
 /* covers: JS-89 JS-90 JS-91 */
 static void test_flow(void)

@@ -7,13 +7,10 @@
 #define ERROR(err, text)                                                                       \
     "{\"error\":{\"code\":400,\"err_code\":" #err ",\"description\":\"message schedules " text \
     "\"},\"stream\":\"S\",\"seq\":0}"
-#define ACK(seq) "{\"stream\":\"S\",\"seq\":" #seq "}"
-#define AT       "Nats-Schedule: @at 2100-01-01T00:00:00Z\n"
-#define TO       "Nats-Schedule-Target: s.to\n"
-#define REFUSED(hdr, error)   \
-    {                         \
-        "s.a", hdr, "", error \
-    }
+#define ACK(seq)            "{\"stream\":\"S\",\"seq\":" #seq "}"
+#define AT                  "Nats-Schedule: @at 2100-01-01T00:00:00Z\n"
+#define TO                  "Nats-Schedule-Target: s.to\n"
+#define REFUSED(hdr, error) {"s.a", hdr, "", error}
 
 static int64_t time_of(const char *text)
 {

@@ -1,16 +1,10 @@
 /* What a stream says of itself, and how it becomes another one. */
 #include "stream_rig.h"
 
-#define ANY "\"subjects\":[\"s.>\"]"
-#define UPDATE(members)               \
-    {                                 \
-        "?update", members, NULL, "0" \
-    }
-#define ALL(want)                      \
-    {                                  \
-        "?state all", NULL, NULL, want \
-    }
-#define ACK(seq) "{\"stream\":\"S\",\"seq\":" #seq "}"
+#define ANY             "\"subjects\":[\"s.>\"]"
+#define UPDATE(members) {"?update", members, NULL, "0"}
+#define ALL(want)       {"?state all", NULL, NULL, want}
+#define ACK(seq)        "{\"stream\":\"S\",\"seq\":" #seq "}"
 
 static void test_state(void)
 {

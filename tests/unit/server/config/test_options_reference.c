@@ -185,7 +185,7 @@ static size_t warnings;
 static struct options *load(const char *text)
 {
     char path[] = "/tmp/midge-reference.XXXXXX";
-    char *argv[] = {(char *)(uintptr_t) "midge", (char *)(uintptr_t) "-c", path};
+    char *argv[] = {(char *)(uintptr_t)"midge", (char *)(uintptr_t)"-c", path};
     struct arena *arena = arena_new(0);
     struct flags flags;
     struct options_report report;
