@@ -13,8 +13,9 @@
 enum memory_use {
     /* Further replies beside those that are being built. All that the process holds counts. */
     MEMORY_FOR_WORK = 85,
-    /* Streams, consumers, waiting pulls and sessions. They get more than the messages of memory streams, so
-     * that a new consumer can drain a full stream. Backlogs do not count, because they can be shed. */
+    /* Streams, consumers, waiting pulls, stored MQTT filters and message IDs. They get more than the messages
+     * of memory streams, so that a new consumer can drain a full stream. Backlogs do not count, because they
+     * can be shed. */
     MEMORY_FOR_OBJECT = 88,
     /* A large reply that has been built, and would now wait for its thread. All counts. */
     MEMORY_FOR_REPLY = 90,

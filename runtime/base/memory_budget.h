@@ -7,15 +7,20 @@
  *     size   reaction
  *     65 %   the caches shrink
  *     75 %   consumers pause and publishers are slowed, where an outbox or a stream's queue has a backlog
- *     85 %   memory streams and atomic batches refuse messages; backlogs do not count toward this size
- *     90 %   the connection with the largest backlog is closed, and a stream with a backlog refuses publishes
- *     93 %   new connections and subscriptions are refused; backlogs do not count toward this size
+ *     85 %   memory streams and atomic batches refuse messages (*); lists and infos, if many are running
+ *     88 %   new streams and consumers, further pulls, stored MQTT filters and message IDs are refused (*)
+ *     90 %   the connection with the largest backlog or unfinished message is closed; a stream with a backlog
+ *            refuses publishes; large infos and gets of the API are refused
+ *     93 %   new connections and subscriptions are refused (*)
+ *     95 %   no backlog may grow
+ *
+ * Backlogs do not count toward the size for the steps with (*). memory_admit.h has the check for new work.
  *
  * The queues of all streams share a quarter of the limit, and less from 75 % on. From 85 % on, file streams
  * refuse new subjects if the indexes have 1/32 of the limit.
  *
  * The limit may be soft, as GOMEMLIMIT is, with a higher *ceiling* at which the process would be killed. The
- * last three rows then go by the ceiling, except for backlogs that take half of the soft limit by themselves.
+ * rows from 85 % on then go by the ceiling, except for backlogs that alone take half of the soft limit.
  *
  * A message that replaces another one in a memory stream is refused only at 90 %. A consumer's large message
  * waits if it would take the size to 85 %.

@@ -10,12 +10,12 @@
  * step changes the member's state and lists effects for the caller (the driver, node.h) to carry out IN
  * ORDER. The engine reads no clock, draws chance from a seed that it was given, and touches no file.
  *
- * The disk. The driver carries out RAFT_DO_APPEND, _TRUNCATE, _INSTALL and _COMPACT at once, at least
- * into the system's cache. When one fails it does none of the effects behind it and reports
- * RAFT_EV_DISK_FAILED. Effects that carry an `op` ask for more: the driver reports RAFT_EV_DURABLE{op} when
- * they, and all before them, would survive a power cut. Before that the engine sends no vote, no success and
- * counts nothing of its own: whatever a peer was told is on the disk. Receipts are the exception
- * (receipts.c).
+ * The disk. The driver carries out RAFT_DO_APPEND, _TRUNCATE, _INSTALL and _COMPACT at once, at least into
+ * the system's cache. When one fails it does none of the later effects, but for sending a leader's new
+ * entries, and reports RAFT_EV_DISK_FAILED. Effects that carry an `op` ask for more: the driver reports
+ * RAFT_EV_DURABLE{op} when they, and all before them, would survive a power cut. Before that the engine sends
+ * no vote, no success and counts nothing of its own: whatever a peer was told is on the disk. Receipts are
+ * the exception (receipts.c).
  *
  * The promise. RAFT_DO_PROMISE means: make the log durable, and remember beside it (checksummed) that entries
  * up to (term, index) were acknowledged. A member that starts with less than it promised knows that it lost

@@ -245,7 +245,7 @@ struct js_api_options {
     slice domain;         /* may be empty */
     slice system_account; /* the system account's name */
     /* A request that would bring the number of unfinished requests to this limit is dropped. For deletes and
-     * purges it is twice as high. The default for 0 is 10000. */
+     * purges it is higher by half. The default for 0 is 10000. */
     size_t max_inflight;
     /* The same limit for names, lists and infos, which are counted separately. The default for 0 is
      * `max_inflight`. */
