@@ -106,7 +106,7 @@ bool leaf_may_name_requestor(const struct leaf *f, slice reply, slice hdr)
     /* An accepted peer that calls itself a hub is not one by this server's choice. */
     const bool is_own_hub = f->link.dial != NULL && f->link.peer.spoke;
     return reply.len == 0 || hdr.len == 0 || is_own_hub || f->principal.account->system ||
-           !codec_headers_get(hdr, SLICE_LIT(CLIENT_INFO_HEADER), &value);
+           !codec_headers_get_unchecked(hdr, SLICE_LIT(CLIENT_INFO_HEADER), &value);
 }
 
 bool leaf_bind_requestor(const struct leaf *f, struct frame_message *received, struct codec_out *hdr)
