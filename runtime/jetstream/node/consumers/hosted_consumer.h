@@ -14,7 +14,7 @@
  *   early_pulls.c        pulls ahead of interest     kept_states.c         states of a reopened replica
  *   inventory.c          the list of durable consumers (inventory.h)
  *   confirm.c            replies after an fsync      hosted_dead_letter.c  dead letters and redrives
- *   verdict.c            its problems, for its info
+ *   verdict.c            its problems, for its info  beside_leader.c       follows the stream's leader
  *
  * Owner thread: the stream's loop.
  *
