@@ -133,8 +133,9 @@ def budget_options(directory: pathlib.Path, budget: int) -> list[str]:
 
 def main() -> int:
     directory, options = pathlib.Path(sys.argv[1]).resolve(), sys.argv[2:]
-    env = {"ASAN_OPTIONS": "detect_leaks=1:abort_on_error=0:malloc_context_size=8", "UBSAN_OPTIONS": "print_stacktrace=1",
-           "TSAN_OPTIONS": "halt_on_error=1:second_deadlock_stack=1", **os.environ}
+    env = {"ASAN_OPTIONS": "detect_leaks=1:abort_on_error=0:malloc_context_size=8",
+           "UBSAN_OPTIONS": "print_stacktrace=1", "TSAN_OPTIONS": "halt_on_error=1:second_deadlock_stack=1",
+           **os.environ}
     go = env.get("NATS_SERVER")
     if go and not shutil.which(go):
         print(f"NATS_SERVER names no program: {go}")
