@@ -124,7 +124,7 @@ static const struct opt_key keys[] = {
     OPT_KEY("no_auth_user", OPT_FIELD(OPT_STRING, l.no_auth_user), OPT_UNSET("the server's"),
             OPT_RESTART("MQTT"), "User as which MQTT clients without credentials log in."),
     OPT_KEY("version", OPT_FIELD_SET(OPT_INTEGER, version, set_version), OPT_UNSET("5"), OPT_RESTART("MQTT"),
-            "midge only. 5 accepts MQTT 3.1.1 and 5; 3 accepts only 3.1.1, like the Go server."),
+            "midge only. 5 accepts MQTT 3.1, 3.1.1 and 5; 3 accepts only 3.1.1, like the Go server."),
     OPT_KEY("server_reference", OPT_FIELD_SET(OPT_STRING, server_reference, set_server_reference), OPT_NONE,
             OPT_RESTART("MQTT"),
             "midge only. The server to which MQTT 5 clients are referred when this one shuts down."),

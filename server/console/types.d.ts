@@ -104,7 +104,7 @@ interface BlockedKey {
     waiting_seq?: Int;
 }
 
-/** An unfinished message of a consumer (docs/troubleshooting.md). */
+/** An unfinished message of a consumer (docs/api.md). */
 interface Job {
     stream_seq: Int;
     subject?: string;

@@ -1,7 +1,7 @@
 /* /clusterz: the cluster's problems and servers, and one page of its accounts, streams or consumers.
  *
  * The reply is written in a job from the shared survey. Its size does not depend on how many streams and
- * consumers there are. docs/operations.md lists the parameters. */
+ * consumers there are. docs/api.md lists the parameters. */
 #include "base/container_of.h"
 #include "base/must.h"
 #include "server/monitor/history.h"

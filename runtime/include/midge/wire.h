@@ -1,5 +1,5 @@
-/* wire.h: one face for all protocols: for tools that look at any stream and for tests that treat all alike. A
- * server uses the parsers themselves.
+/* wire.h: one interface to the parsers of all protocols, for tools that decode any stream and for tests. A
+ * server calls each parser directly.
  *
  * A stream is one direction of a connection. What the other direction says may matter (MQTT's version): a
  * tool that has both lets each learn of the other's events. Bounds and rules of calls are those of the

@@ -1,5 +1,5 @@
 /* unfinished.h: the protocol by which a client lists a consumer's unfinished messages, and skips one or makes
- * it a dead letter (docs/troubleshooting.md).
+ * it a dead letter (docs/api.md).
  *
  * The requests use subjects that workers use anyway: the list is a pull request with UNFINISHED_LEVEL, and
  * the other two are payloads of an ack. So permissions, grants, imports and leaf nodes need no rule for them,

@@ -1,4 +1,4 @@
-/* pending.h: reads the list of a consumer's unfinished messages (docs/troubleshooting.md), for `consumer
+/* pending.h: reads the list of a consumer's unfinished messages (docs/api.md), for `consumer
  * pending` and `trace`. Results live in the current scope (cli.h). */
 #ifndef SERVER_CLI_PENDING_H
 #define SERVER_CLI_PENDING_H

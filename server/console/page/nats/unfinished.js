@@ -1,4 +1,4 @@
-// A consumer's unfinished messages, as its leader lists them (docs/troubleshooting.md). The page infers none from counters.
+// A consumer's unfinished messages, as its leader lists them (docs/api.md). The page infers none from counters.
 import { decode, encode } from '../text/bytes.js';
 import { parseObject, stringify } from '../text/json.js';
 import { PermissionError } from './connection.js';

@@ -430,7 +430,7 @@ const struct production program_grammar[] = {
     {"verdict", 4, "dead", "(+TERM|+TERM_why)"},
     {"verdict", 1, "timers", "-NAK_45s"},
     {"redrive", 25, "", "'key':'(a|b|s.a.x)'"},
-    {"redrive", 25, "", "('max':1|'start_seq':2|'end_seq':2)"},
+    {"redrive", 25, "", "('max':1|'start_seq':2|'end_seq':2|'reason':'terminated')"},
     {"redrive", 20, "", "'stream':'D',(|'domain':'hub')"},
 
     /* ---- requests that change nothing ---- */
