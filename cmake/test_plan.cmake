@@ -23,10 +23,11 @@ set(MIDGE_TSAN_TESTS
 
 # It runs these under AddressSanitizer and UndefinedBehaviorSanitizer, unless they are listed above or are simulations.
 set(MIDGE_ASAN_TESTS "test_.*" "fuzz_.*" "scenarios_(virtual|.*_asan)")
-# The last two lines name cases that play long histories, and repeat paths that shorter cases take under the sanitizer.
+# The last three lines name cases that play long histories, and repeat paths that shorter cases take under the sanitizer.
 set(MIDGE_NOT_ASAN_TESTS "test_growth" "fuzz_targets"
     "test_(balance|can_serve|cluster_(founding|meeting|scaling)|faithful_copies|guarantees|handover|large_(stop|streams))"
-    "test_(lasting_state|mqtt_(backlogs|leaf_clusters|quotas)|narrow_links|raised_first_seq|store_owner|volumes)")
+    "test_(lasting_state|mqtt_(backlogs|leaf_clusters|quotas)|narrow_links|raised_first_seq|store_owner|volumes)"
+    "test_(cluster_(times|usage)|health|healthy_restart|late_requests|loss_warnings|problems|restored_origins|site_copies)")
 
 # The full run also plays these under that sanitizer.
 set(MIDGE_ALSO_ASAN_TESTS "test_.*" "scenarios_.*_tsan")
