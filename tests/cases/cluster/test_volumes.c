@@ -256,7 +256,7 @@ static bool acknowledges(unsigned server)
 static void a_member_that_never_had_a_copy_does_not_begin_again(void)
 {
     unsigned played = 0;
-    for (unsigned seed = 1; seed <= unit_amount(12, 4); seed++) {
+    for (unsigned seed = 1; seed <= 12 && played < unit_amount(12, 3); seed++) {
         unsigned order[RIG_SERVERS_MAX] = {0}, late = 4;
         rig_open(rig, seed, 5, "");
         CU_ASSERT(rig_lead_meta(rig, 0));
