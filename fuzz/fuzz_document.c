@@ -36,7 +36,7 @@ enum { ARGUMENTS_MAX = 16 };
 
 static struct codec_out growing(void)
 {
-    return (struct codec_out){.grow = delivery_text_grow};
+    return (struct codec_out){.grow = array_grow_out};
 }
 
 /* Returns the first line, and moves `text` past it. */

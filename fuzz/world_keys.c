@@ -42,7 +42,7 @@ static char *sign(enum codec_nkey_kind kind, char letter, int64_t issued, slice 
 {
     char key[CODEC_NKEY_PUBLIC + 1];
     struct byte_buf nats = {0};
-    struct codec_out out = {.grow = delivery_text_grow};
+    struct codec_out out = {.grow = array_grow_out};
     bool user = kind == CODEC_NKEY_USER;
     for (size_t i = 0; i < claims.len; i++) {
         if (claims.ptr[i] == '%' && i + 1 < claims.len)

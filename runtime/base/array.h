@@ -33,6 +33,12 @@ void *array_must_grow(void *items, size_t *cap, size_t needed, size_t item_size,
 /* Makes room for `needed` bytes in an output buffer on the heap. It serves as the `grow` callback of a struct
  * codec_out, whose owner frees `ptr`. Returns false on failure. */
 bool array_grow_out(struct codec_out *, size_t needed);
+/* Does the same, and ends the process on failure (must.h). */
+bool array_must_grow_out(struct codec_out *, size_t needed);
+
+/* An empty buffer for a subject, a header or metadata, which always grows. codec_out_ok is false for it only
+ * after an encoder has refused its input, as the writers of headers and of JSON can. */
+#define MUST_OUT ((struct codec_out){.grow = array_must_grow_out})
 
 static inline void array_free_out(const struct codec_out *out)
 {

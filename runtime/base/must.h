@@ -1,9 +1,10 @@
 /* must.h: allocations that end the process instead of failing.
  *
- * Use them for every block whose size the code bounds: a struct, a name, a task, a line, or an index with a
- * few words for each such block. A server that cannot get such a block cannot keep its state consistent, and
- * a restart recovers all that it has acknowledged. A block whose size comes from input or configuration, such
- * as a payload, a file or a cache, uses malloc, and its caller refuses the request.
+ * Use them for every block that is small or has a bound: a struct, a name, a subject, a task, a line, the
+ * headers and metadata that the server writes, or an index with a few words for each such block. MUST_OUT
+ * (array.h) builds such texts. A server that cannot get such a block cannot keep its state consistent, and a
+ * restart recovers all that it has acknowledged. A block that input or configuration can make large, such as
+ * a payload, a file or a cache, uses malloc, and its caller refuses the request.
  *
  * Any thread may call them. No function returns NULL, and the caller frees each result with free(). On
  * failure the process writes one line to its logs and to standard error, and aborts.

@@ -380,14 +380,14 @@ static void put_claims(struct callout *q, const struct callout_guest *g)
 static void sign_request_job(void *ctx)
 {
     struct callout *q = ctx;
-    struct codec_out token = {.grow = delivery_text_grow};
+    struct codec_out token = {.grow = array_grow_out};
     q->ok =
         codec_out_ok(&q->text) && jwt_write_as(&token, &q->head, codec_out_slice(&q->text), &q->key->seed);
     free(q->text.ptr);
     q->text = token;
     if (!q->ok || q->config->xkey.len == 0)
         return;
-    struct codec_out sealed = {.grow = delivery_text_grow};
+    struct codec_out sealed = {.grow = array_grow_out};
     uint8_t *to = codec_out_room(&sealed, token.len + xkey_overhead(q->config->xkey));
     q->ok = to != NULL &&
             xkey_seal(q->xkey->seed.secret, q->config->xkey, q->nonce, codec_out_slice(&token), to) == NULL;
@@ -492,7 +492,7 @@ static struct callout *new_callout(const struct callout_guest *g, const struct c
     q->loop = g->loop;
     q->config = copy;
     q->account = account;
-    q->text.grow = delivery_text_grow;
+    q->text.grow = array_grow_out;
     q->id = ++all->next_id;
     generate_nkey_and_reply(q);
     q->next = all->list;

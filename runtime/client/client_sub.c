@@ -161,7 +161,7 @@ struct sub *client_add_sub(struct client *c, slice subject, slice queue, slice s
     struct sub *sub;
     if (!codec_subject_is_subscription(subject) || !may_subscribe(c, &ev))
         return NULL;
-    SCOPED_OUT shared = {.grow = delivery_text_grow};
+    SCOPED_OUT shared = {.grow = array_grow_out};
     if (kind == DELIVERY_MQTT && queue.len > 0) {
         shared_queue_put(&shared, queue, sid); /* the sid holds the filter */
         ev.queue = codec_out_slice(&shared);

@@ -82,7 +82,7 @@ static void begin_trace(struct client *c, const struct codec_client_pub *pub, sl
 /* Publishes the message with a header that disables tracing. */
 static void publish_with_tracing_disabled(struct client *c, const struct codec_client_pub *pub, slice payload)
 {
-    struct codec_out text = {.grow = delivery_text_grow};
+    struct codec_out text = {.grow = array_grow_out};
     struct codec_client_pub p = *pub;
     struct message m = {.data = slice_from(payload, pub->hdr_size)};
     struct message_sizes sizes;
@@ -116,7 +116,7 @@ static void trace_anonymously(struct client *c, const struct codec_client_pub *p
                               struct body *body, const struct msg_trace_request *ask)
 {
     struct msg_trace t;
-    SCOPED_OUT text = {.grow = delivery_text_grow};
+    SCOPED_OUT text = {.grow = array_grow_out};
     begin_trace(c, pub, slice_first(payload, pub->hdr_size), ask, true, &t);
     client_publish_now(c, pub, payload, body);
     msg_trace_take(&t, client_delivery(c), &text);

@@ -36,7 +36,7 @@ static slice user_of(const struct client *c)
 
 static slice keep_tags(struct codec_arena *arena, const struct codec_json_strings *tags)
 {
-    struct codec_out out = {.grow = delivery_text_grow};
+    struct codec_out out = {.grow = array_grow_out};
     struct codec_json_writer w = codec_json_writer_on(&out);
     if (tags->count == 0)
         return SLICE_EMPTY;

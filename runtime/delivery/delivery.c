@@ -23,9 +23,9 @@ static void init_one(struct delivery *d, struct delivery_host *h, unsigned slot)
     env_random(h->env, &d->rng, sizeof d->rng);
     d->rng |= 1;
     d->last_number = d->rng;
-    d->local_subject.grow = d->mapped_reply.grow = delivery_text_grow;
+    d->local_subject.grow = d->mapped_reply.grow = array_grow_out;
     for (unsigned i = 0; i < DELIVERY_DEPTH_MAX; i++)
-        d->levels[i].subject.grow = d->levels[i].mapped.grow = d->levels[i].hdr.grow = delivery_text_grow;
+        d->levels[i].subject.grow = d->levels[i].mapped.grow = d->levels[i].hdr.grow = array_grow_out;
     d->scratch = sublist_scratch_new(slot);
 }
 

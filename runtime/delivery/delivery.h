@@ -478,7 +478,4 @@ static inline void delivery_map(struct delivery *d, struct account *a, struct me
     m->subject = delivery_map_subject(d, m->share, m->subject);
 }
 
-/* A codec_out.grow function for buffers that the caller releases with free(). */
-bool delivery_text_grow(struct codec_out *out, size_t need);
-
 #endif

@@ -39,7 +39,7 @@ struct latency *latency_begin(struct delivery *d, const struct origin *from, con
                               const struct message *m)
 {
     const struct share_export *e = im->export;
-    struct codec_out header = {.grow = delivery_text_grow}, who = {.grow = delivery_text_grow};
+    struct codec_out header = {.grow = array_grow_out}, who = {.grow = array_grow_out};
     struct latency *l = NULL;
     if (!e->latency || (!is_sampled(d, e->latency_sampling) && !trace_headers_sampled(m->hdr, &header)))
         return NULL;
@@ -99,7 +99,7 @@ static void publish_local_metric(struct delivery *d, const struct latency *l, co
 {
     int64_t came = env_mono_ns(d->host->env), elapsed = came - l->began;
     struct client_info info = {.rtt = 0};
-    SCOPED_OUT who = {.grow = delivery_text_grow};
+    SCOPED_OUT who = {.grow = array_grow_out};
     if (responder->client != NULL) {
         struct codec_json_writer w = codec_json_writer_on(&who);
         import_describe_client(d, responder->client, true, &info);

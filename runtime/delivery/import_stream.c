@@ -358,7 +358,7 @@ static bool put_overlap(slice a, slice b, struct codec_out *out)
 
 int import_stream_exporter_subject(const struct stream_import *im, slice asked, struct codec_out *out)
 {
-    SCOPED_OUT overlap = {.grow = delivery_text_grow};
+    SCOPED_OUT overlap = {.grow = array_grow_out};
     bool some = put_overlap(asked, im->local, &overlap), had_memory = !some || codec_out_ok(&overlap);
     if (some && had_memory && im->transform != NULL)
         some = transform_undo(im->transform, codec_out_slice(&overlap), out);
@@ -437,7 +437,7 @@ static void remove_unmarked_shadows(struct shadows *t, const struct sub *s, stru
 static bool ensure_shadow(struct shadows *t, struct account *a, struct stream_import *im, struct sub *s,
                           struct epoch_reader *r)
 {
-    SCOPED_OUT subject = {.grow = delivery_text_grow};
+    SCOPED_OUT subject = {.grow = array_grow_out};
     int needed = keep_shadow(t, im, s) ? 0 : import_stream_exporter_subject(im, sub_subject(s), &subject);
     return needed == 0 || (needed > 0 && add_shadow(t, a, im, s, codec_out_slice(&subject), r));
 }

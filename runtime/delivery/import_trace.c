@@ -30,7 +30,7 @@ static void map_trace_destination(struct delivery *d, const struct crossing *way
 static uint32_t enter_with_trace_header(struct delivery *d, struct origin *from, struct account *to,
                                         const struct passage *p, struct message *m)
 {
-    SCOPED_OUT hdr = {.grow = delivery_text_grow};
+    SCOPED_OUT hdr = {.grow = array_grow_out};
     struct message there = *m;
     uint32_t n = 0;
     codec_headers_set_unchecked(&hdr, m->hdr, SLICE_LIT(MSG_TRACE_DEST), p->dest);

@@ -29,7 +29,7 @@ const struct codec_json_table latency_metric_table =
 void latency_metric_send(struct delivery *d, struct account *exporter, slice subject,
                          struct latency_metric *m)
 {
-    SCOPED_OUT json = {.grow = delivery_text_grow};
+    SCOPED_OUT json = {.grow = array_grow_out};
     struct codec_json_writer w = codec_json_writer_on(&json);
     struct event_head head;
     event_head_make(d, &head);

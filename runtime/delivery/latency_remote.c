@@ -67,7 +67,7 @@ static void send_service_time(struct delivery *d, const struct origin *from, con
                               slice reply, int64_t elapsed)
 {
     struct account *system = accounts_system(accounts_now(d->host->imports->accounts));
-    SCOPED_OUT who = {.grow = delivery_text_grow}, json = {.grow = delivery_text_grow};
+    SCOPED_OUT who = {.grow = array_grow_out}, json = {.grow = array_grow_out};
     struct codec_json_writer w = codec_json_writer_on(&who);
     struct client_info info;
     char start[TIME_TEXT_MAX], subject[sizeof LATENCY_REMOTE_SUBJECT - 1 + IMPORT_HASH_CHARS];
@@ -127,7 +127,7 @@ static void send_merged(struct delivery *d, struct account *exporter, struct hal
 /* Stores this half, or publishes the metric if the other half has arrived already. */
 static void store_or_merge_half(struct delivery *d, struct account *exporter, struct half *h)
 {
-    SCOPED_OUT mine = {.grow = delivery_text_grow}, text = {.grow = delivery_text_grow};
+    SCOPED_OUT mine = {.grow = array_grow_out}, text = {.grow = array_grow_out};
     const struct reply_key key = {.account = exporter->id, .reply = h->reply};
     struct half other;
     void *room = NULL;

@@ -6,11 +6,6 @@
 
 #include <stdlib.h>
 
-bool delivery_text_grow(struct codec_out *out, size_t need)
-{
-    return array_grow_out(out, need);
-}
-
 slice delivery_mapped(struct delivery *d, const struct share *share, slice subject, unsigned depth)
 {
     struct codec_out *text = &d->levels[depth].mapped;

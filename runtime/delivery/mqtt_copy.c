@@ -56,7 +56,7 @@ bool mqtt_copy_follows_mapping(const struct share *share, slice before, slice af
 {
     if (slice_eq(before, after))
         return true;
-    SCOPED_OUT stored = {.grow = delivery_text_grow};
+    SCOPED_OUT stored = {.grow = array_grow_out};
     codec_out_put(&stored, STORED_PREFIX);
     codec_out_put(&stored, before);
     return share != NULL && codec_out_ok(&stored) &&
@@ -75,7 +75,7 @@ bool mqtt_copy_send_unannounced(struct delivery *d, struct origin *from, struct 
     const struct delivery_ops *ops = d->ops[to->peer->kind];
     if (is_from_store(m))
         return ops->send(d, from, a, to, m);
-    SCOPED_OUT hdr = {.grow = delivery_text_grow};
+    SCOPED_OUT hdr = {.grow = array_grow_out};
     codec_out_put(&hdr, MQTT_COPY_HEAD);
     codec_out_byte(&hdr, ' ');
     codec_out_put(&hdr, slice_from(m->hdr, MQTT_COPY_HEAD.len));

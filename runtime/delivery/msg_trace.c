@@ -158,7 +158,7 @@ static void add_peer_egress_event(struct msg_trace *t, struct delivery *d, const
 static bool send_hop(struct delivery *d, struct origin *from, struct account *a,
                      const struct delivery_frame *to, const struct message *whole, slice hop)
 {
-    SCOPED_OUT hdr = {.grow = delivery_text_grow};
+    SCOPED_OUT hdr = {.grow = array_grow_out};
     struct message m = *whole;
     struct message_sizes sizes;
     codec_headers_set_unchecked(&hdr, whole->hdr, SLICE_LIT(MSG_TRACE_HOP), hop);
@@ -174,7 +174,7 @@ static bool send_traced(struct delivery *d, struct origin *from, struct account 
                         const struct delivery_frame *to, struct message *m)
 {
     struct msg_trace *t = d->trace;
-    SCOPED_OUT hop = {.grow = delivery_text_grow};
+    SCOPED_OUT hop = {.grow = array_grow_out};
     char number[16];
     int len = snprintf(number, sizeof number, "%u", ++t->hops);
     bool sent = false;
@@ -219,9 +219,9 @@ void msg_trace_begin(struct msg_trace *t, struct delivery *d, const struct msg_t
     *t = (struct msg_trace){.start = *start,
                             .dest = start->dest,
                             .began = env_wall_ns(d->host->env),
-                            .fault = {.grow = delivery_text_grow},
-                            .rule = {.grow = delivery_text_grow},
-                            .events = {.grow = delivery_text_grow}};
+                            .fault = {.grow = array_grow_out},
+                            .rule = {.grow = array_grow_out},
+                            .events = {.grow = array_grow_out}};
     memcpy(t->ops, d->host->ops, sizeof t->ops);
     t->ops[DELIVERY_CLIENT] = d->host->traced_clients;
     t->ops[DELIVERY_ROUTE] = t->ops[DELIVERY_LEAF] = t->ops[DELIVERY_GATEWAY] =
@@ -277,7 +277,7 @@ static void put_trace(const struct msg_trace *t, struct delivery *d, slice event
 /* On allocation failure `text` stays empty or fails, so that no partial trace is sent. */
 void msg_trace_take(struct msg_trace *t, struct delivery *d, struct codec_out *text)
 {
-    struct codec_out events = {.grow = delivery_text_grow};
+    struct codec_out events = {.grow = array_grow_out};
     msg_trace_pause(d);
     if (codec_out_ok(&t->events) && codec_out_ok(&t->fault) && codec_out_ok(&t->rule))
         put_events(t, &events);
@@ -291,7 +291,7 @@ void msg_trace_take(struct msg_trace *t, struct delivery *d, struct codec_out *t
 
 void msg_trace_end(struct msg_trace *t, struct delivery *d)
 {
-    SCOPED_OUT text = {.grow = delivery_text_grow};
+    SCOPED_OUT text = {.grow = array_grow_out};
     msg_trace_take(t, d, &text);
     if (t->rest != NULL)
         msg_trace_rest_end(t->rest, d, &text);

@@ -51,7 +51,7 @@ struct msg_trace_part *msg_trace_part_new(struct msg_trace *t)
     if (p == NULL)
         return NULL;
     p->rest = t->rest;
-    p->event = (struct codec_out){.grow = delivery_text_grow};
+    p->event = (struct codec_out){.grow = array_grow_out};
     *t->rest->end = p;
     t->rest->end = &p->next;
     atomic_fetch_add(&t->rest->missing, 1);

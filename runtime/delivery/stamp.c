@@ -47,7 +47,7 @@ bool stamp_is_chosen(const struct share *s, slice subject)
 
 static struct message *unchanged(struct message *m, struct stamped *room)
 {
-    room->hdr = (struct codec_out){.grow = delivery_text_grow};
+    room->hdr = (struct codec_out){.grow = array_grow_out};
     room->message.body = NULL;
     return m;
 }
@@ -121,7 +121,7 @@ struct message *stamp_imported(const struct share *s, struct message *m, const s
         return stamp_is_on(from) ? unchanged(m, room) : stamp_removed(m, room);
     if (from == NULL || !has_chosen_subject(s, m))
         return stamp_removed(m, room);
-    SCOPED_OUT value = {.grow = delivery_text_grow};
+    SCOPED_OUT value = {.grow = array_grow_out};
     if ((stamp_is_chosen(from, before) || (m->shown.len > 0 && stamp_is_chosen(from, m->shown))) &&
         codec_headers_get_unchecked(m->hdr, SLICE_LIT(STAMP_HEADER), &earlier) && earlier.len > 0 &&
         codec_headers_value_is_valid(earlier)) {

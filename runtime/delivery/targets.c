@@ -196,7 +196,7 @@ bool targets_mark_unchecked(struct message *m, struct unchecked_letter *room)
 {
     slice lines = m->hdr;
     (void)stamp_take_line(&lines); /* What the version line hides after a bare LF goes with it. */
-    room->hdr = (struct codec_out){.grow = delivery_text_grow};
+    room->hdr = (struct codec_out){.grow = array_grow_out};
     codec_out_put(&room->hdr, SLICE_LIT("NATS/1.0\r\n" DEAD_LETTER "Unchecked: true\r\n"));
     codec_out_put(&room->hdr, lines);
     if (!codec_out_ok(&room->hdr))

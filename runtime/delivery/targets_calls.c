@@ -173,7 +173,7 @@ static bool judge_next(struct targets_check *c, const struct message *m, slice a
 
 bool targets_allow_request(struct targets_check *c, const struct message *m)
 {
-    SCOPED_OUT copy = {.grow = delivery_text_grow};
+    SCOPED_OUT copy = {.grow = array_grow_out};
     struct found f = {.copy = &copy, .with_gets = c->principal->denies_reading && c->leaf_subject.len == 0};
     const slice subject = reply_prefix_strip(m->subject);
     const bool allowed =
@@ -190,7 +190,7 @@ static bool under_a_prefix(const struct targets_check *c, const struct targets_c
 {
     bool allowed = false;
     for (size_t i = 0; !allowed && i < countof(request->prefixes); i++) {
-        SCOPED_OUT pattern = {.grow = delivery_text_grow};
+        SCOPED_OUT pattern = {.grow = array_grow_out};
         codec_out_put(&pattern, request->prefixes[i]);
         codec_out_put(&pattern, call);
         allowed = codec_out_ok(&pattern) && codec_subject_is_valid(codec_out_slice(&pattern)) &&

@@ -66,7 +66,7 @@ static void end_request(struct client *c, bool closes)
     }
     if (h->message.cap > KEPT_BYTES) {
         free(h->message.ptr);
-        h->message = (struct codec_out){.grow = delivery_text_grow};
+        h->message = (struct codec_out){.grow = array_grow_out};
     }
     set_deadline(c, IDLE_NS);
     if (h->has_parked) {
@@ -324,7 +324,7 @@ static void last_words(struct client *c, enum close_reason why)
     }
     if (h->phase == HTTP_BODY) { /* The memory budget may have closed the sender, and needs the room now. */
         free(h->message.ptr);
-        h->message = (struct codec_out){.grow = delivery_text_grow};
+        h->message = (struct codec_out){.grow = array_grow_out};
     }
     h->phase = HTTP_IDLE;
     if (h->unread.len > 0)
@@ -364,7 +364,7 @@ void http_accept(struct client_host *host, const struct websocket_upgrade_host *
         return;
     }
     struct http *h = must_malloc(sizeof *h);
-    *h = (struct http){.listener = listener, .message = {.grow = delivery_text_grow}};
+    *h = (struct http){.listener = listener, .message = {.grow = array_grow_out}};
     c->own = h;
     c->speech = &speech;
     c->needs_secret = r->needs_secret;

@@ -114,7 +114,7 @@ bool http_call(struct http_connection *c, const struct http_request *request, st
 {
     struct http_url url;
     const char *invalid = http_url_parse(slice_str(request->url), &url);
-    *response = (struct http_response){.body.grow = delivery_text_grow};
+    *response = (struct http_response){.body.grow = array_grow_out};
     return invalid == NULL ? transfer(make_transfer(c, request, &url, response), error)
                            : fail(error, "", invalid);
 }
@@ -149,7 +149,7 @@ static bool follow_redirects(const struct http_request *request, struct http_res
 
 uint8_t *http_fetch(const struct http_request *request, size_t *len, char error[HTTP_ERROR_MAX])
 {
-    struct http_response response = {.body.grow = delivery_text_grow};
+    struct http_response response = {.body.grow = array_grow_out};
     bool ok = follow_redirects(request, &response, error);
     *len = response.body.len;
     codec_out_byte(&response.body, '\0');

@@ -79,7 +79,7 @@ static void put_revoked(struct codec_json_writer *w, const struct claim_revocati
 
 static void put_jwt(struct codec_json_writer *w, const struct jwt *claims)
 {
-    SCOPED_OUT text = {.grow = delivery_text_grow};
+    SCOPED_OUT text = {.grow = array_grow_out};
     jwt_write_text(&text, claims);
     if (codec_out_ok(&text))
         codec_json_put_string(w, "jwt", codec_out_slice(&text));

@@ -445,7 +445,7 @@ void view_healthz(struct view_request *a)
                          .options = o,
                          .depth = depth,
                          .is_clustered = is_clustered,
-                         .list = {.grow = delivery_text_grow}};
+                         .list = {.grow = array_grow_out}};
     const struct problem_observer observer = {
         depth, {on_finding, s}, check_named_items_exist, on_scanned, a->home};
     problem_scan(a->monitor, &observer);

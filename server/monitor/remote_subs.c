@@ -54,7 +54,7 @@ static struct list *find_list(const struct remote_subs *w, uint64_t connection, 
 static struct list *add_list(struct remote_subs *w, uint64_t connection, uint64_t account)
 {
     struct list *l = must_malloc(sizeof *l);
-    *l = (struct list){.connection = connection, .account = account, .text = {.grow = delivery_text_grow}};
+    *l = (struct list){.connection = connection, .account = account, .text = {.grow = array_grow_out}};
     table_add(&w->lists, &l->link, hash_of(w, connection, account));
     l->json = codec_json_writer_on(&l->text);
     l->json.indent = w->ask->json.indent; /* Indent the list for its place in the response. */
@@ -197,7 +197,7 @@ static void start_subscription_scan(struct view_request *a)
 {
     struct remote_subs *w = must_malloc(sizeof *w);
     *w = (struct remote_subs){
-        .work = {.step = on_step}, .ask = a, .options = a->view_options, .sid = {.grow = delivery_text_grow}};
+        .work = {.step = on_step}, .ask = a, .options = a->view_options, .sid = {.grow = array_grow_out}};
     w->end = &w->first;
     stepper_add(&a->monitor->stepper[a->home->slot], &w->work);
 }

@@ -358,7 +358,7 @@ void ocsp_cache_save(struct ocsp_cache *c)
     if (!dirty)
         return;
     log_dbg(c->log, "Saving OCSP peer cache [%s]", c->path);
-    SCOPED_OUT out = {.grow = delivery_text_grow};
+    SCOPED_OUT out = {.grow = array_grow_out};
     int rc = make_text(c, &out) ? write_file(c, codec_out_slice(&out)) : -ENOMEM;
     if (rc == 0) {
         log_dbg(c->log, "Saved OCSP peer cache successfully (%zu bytes)", out.len);

@@ -66,7 +66,7 @@ static bool next_text(slice *rest, slice *text)
 static void answer(struct claims_call *call)
 {
     struct claims *c = call->claims;
-    struct codec_out json = {.grow = delivery_text_grow};
+    struct codec_out json = {.grow = array_grow_out};
     struct codec_json_writer w = codec_json_writer_on(&json);
     slice rest = codec_out_ok(&call->texts) ? codec_out_slice(&call->texts) : SLICE_EMPTY, text;
     if (call->told)
@@ -146,7 +146,7 @@ struct claims_call *claims_call_new(struct claims *c, enum claims_tag tag, slice
     call->claims = c;
     call->tag = tag;
     call->resolver = c->resolver.kind;
-    call->texts.grow = delivery_text_grow;
+    call->texts.grow = array_grow_out;
     call->account = keep(&at, account);
     call->data = keep(&at, data);
     call->reply = keep(&at, reply);

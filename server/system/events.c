@@ -20,7 +20,7 @@ enum { ACCOUNTS_A_TURN = 64 };
 
 struct codec_out system_account_subject(const char *prefix, slice account, const char *suffix)
 {
-    struct codec_out subject = {.grow = delivery_text_grow};
+    struct codec_out subject = {.grow = array_grow_out};
     codec_out_put(&subject, slice_str(prefix));
     name_put(&subject, account, NAME_IN_SUBJECT);
     codec_out_put(&subject, slice_str(suffix));
@@ -32,7 +32,7 @@ struct codec_out system_account_subject(const char *prefix, slice account, const
 static void send_connections(struct server_info *info, struct delivery *d, const struct event_head *head,
                              struct account *to, slice subject, const struct account *about)
 {
-    struct codec_out out = {.grow = delivery_text_grow};
+    struct codec_out out = {.grow = array_grow_out};
     struct codec_json_writer w = codec_json_writer_on(&out);
     if (atomic_load(&info->ended) || !event_is_wanted(d, to, subject))
         return;
@@ -52,7 +52,7 @@ static void request_remote_counts(struct server_info *info, struct delivery *d, 
 {
     char inbox[SYSTEM_SUBJECT_MAX];
     SCOPED_OUT subject = system_account_subject("$SYS.REQ.ACCOUNT.", about->name, ".CONNS");
-    SCOPED_OUT out = {.grow = delivery_text_grow};
+    SCOPED_OUT out = {.grow = array_grow_out};
     struct codec_json_writer w = codec_json_writer_on(&out);
     struct origin from = {.from = FROM_INTERNAL, .no_echo = true};
     snprintf(inbox, sizeof inbox, "$SYS._INBOX_.%s", info->identity->id);
@@ -175,7 +175,7 @@ void system_connections(struct system *s, const struct internal_msg *l, slice ac
 static void publish_server_event(struct system *s, const char *what)
 {
     char subject[SYSTEM_SUBJECT_MAX];
-    struct codec_out out = {.grow = delivery_text_grow};
+    struct codec_out out = {.grow = array_grow_out};
     struct codec_json_writer w = codec_json_writer_on(&out);
     if (s->account == NULL)
         return;

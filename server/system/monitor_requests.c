@@ -104,7 +104,7 @@ static void run_view(struct system *s, const struct internal_msg *l, const struc
 /* Serves IDZ: replies with the server's name, host and ID, without the usual envelope. */
 static void answer_id(struct system *s, const struct internal_msg *l)
 {
-    SCOPED_OUT out = {.grow = delivery_text_grow};
+    SCOPED_OUT out = {.grow = array_grow_out};
     struct codec_json_writer w = codec_json_writer_on(&out);
     const struct client_settings *settings = client_settings(s->config.host);
     codec_json_object(&w);

@@ -230,7 +230,7 @@ static void put_statsz(struct system *s, const struct shared *shared, struct cod
 
 static void publish(struct system *s, const struct shared *shared, slice to)
 {
-    SCOPED_OUT out = {.grow = delivery_text_grow};
+    SCOPED_OUT out = {.grow = array_grow_out};
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_object(&w);
     server_info_put(s->config.info, &w);

@@ -74,7 +74,7 @@ static slice last_token(slice subject)
 /* $SYS.REQ.ACCOUNT.<account or PING>.<what> */
 static void on_account_request(struct system *s, const struct internal_msg *l)
 {
-    SCOPED_OUT room = {.grow = delivery_text_grow};
+    SCOPED_OUT room = {.grow = array_grow_out};
     slice name = last_token(l->subject), text = slice_from(l->subject, strlen(ACCOUNT_REQUESTS));
     text.len -= name.len + 1;
     slice account = accounts_name_in_subject(accounts_now(&s->config.host->accounts), text, &room);
@@ -132,7 +132,7 @@ struct pending_response *pending_new(struct system *s, const struct internal_msg
     struct pending_response *p = must_malloc(sizeof *p + l->reply.len);
     slice accepted = SLICE_EMPTY;
     *p = (struct pending_response){
-        .system = s, .text = {.grow = delivery_text_grow}, .reply = slice_make(p->bytes, l->reply.len)};
+        .system = s, .text = {.grow = array_grow_out}, .reply = slice_make(p->bytes, l->reply.len)};
     memcpy(p->bytes, l->reply.ptr, l->reply.len);
     if (codec_headers_get_unchecked(l->hdr, SLICE_LIT("Accept-Encoding"), &accepted))
         p->encoding = encoding_accepted(accepted);

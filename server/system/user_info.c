@@ -74,7 +74,7 @@ struct scan_request {
 static void reply_with_problems(struct user_info *u, struct delivery *d, slice reply, slice account)
 {
     struct account *system = accounts_system(accounts_now(&u->server->host->accounts));
-    SCOPED_OUT json = {.grow = delivery_text_grow};
+    SCOPED_OUT json = {.grow = array_grow_out};
     struct codec_json_writer w = codec_json_writer_on(&json);
     codec_json_object(&w);
     monitor_put_problems(u->monitor, &w, account);
@@ -118,7 +118,7 @@ static void pass_to_peer(struct delivery *d, struct account *system, const struc
     if (!codec_subject_is_valid(id) || memchr(id.ptr, ' ', id.len) != NULL ||
         !client_info_read(m->hdr, &asks, room))
         return;
-    SCOPED_OUT body = {.grow = delivery_text_grow};
+    SCOPED_OUT body = {.grow = array_grow_out};
     const slice parts[] = {m->data, SLICE_LIT(" "), m->reply, SLICE_LIT(" "), asks.account};
     for (size_t i = 0; i < countof(parts); i++)
         codec_out_put(&body, parts[i]);
@@ -158,7 +158,7 @@ static enum delivery_verdict answer(struct delivery_service *s, struct delivery 
         pass_to_peer(d, system, m);
     } else if (!slice_eq_str(m->data, USER_INFO_SCAN) || !may_see_problems(from) ||
                !begin_scan(u, d, m->reply, SLICE_EMPTY)) {
-        SCOPED_OUT json = {.grow = delivery_text_grow};
+        SCOPED_OUT json = {.grow = array_grow_out};
         put_answer(u, from, m, &json);
         event_send(d, system, m->reply, &json);
     }

@@ -68,7 +68,7 @@ static bool write_frame(struct gateway *g, struct delivery *d, struct account *a
         return false;
     message_share(whole); /* The body is created on the original message, so that all peers share it. */
     struct message copy = *whole, *m = &copy;
-    SCOPED_OUT reply = {.grow = delivery_text_grow};
+    SCOPED_OUT reply = {.grow = array_grow_out};
     if (!g->headers)
         m->hdr = SLICE_EMPTY;
     if (m->reply.len > 0 && m->mapped_reply.len == 0 && has_recent_reply_interest(d, a, m->reply))

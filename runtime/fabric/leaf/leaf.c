@@ -153,7 +153,7 @@ void leaf_delay_redial(struct link *l, int64_t ns)
 
 void leaf_permission_violation(struct leaf *f, bool publishes, slice subject)
 {
-    SCOPED_OUT line = {.grow = delivery_text_grow};
+    SCOPED_OUT line = {.grow = array_grow_out};
     char rule[PERMISSIONS_RULE_TEXT];
     leaf_delay_redial(&f->link, LEAF_HOLD);
     link_log(&f->link, LOG_ERR, "%s Violation on \"%.*s\" - Check other side configuration",

@@ -67,7 +67,7 @@ void leaf_aliases_free(struct leaf_nodes *n)
 /* Makes `info` the message's only Nats-Request-Info. Returns false on allocation failure. */
 static bool replace_info(struct message *m, const struct client_info *info, struct codec_out *hdr)
 {
-    SCOPED_OUT json = {.grow = delivery_text_grow}, rest = {.grow = delivery_text_grow};
+    SCOPED_OUT json = {.grow = array_grow_out}, rest = {.grow = array_grow_out};
     struct codec_json_writer w = codec_json_writer_on(&json);
     codec_json_write(&w, &client_info_table, info);
     codec_headers_strip(&rest, m->hdr, SLICE_LIT(CLIENT_INFO_HEADER));

@@ -70,7 +70,7 @@ static void refuse(struct leaf *f, const struct leaf_check *c)
  */
 static char *tags_as_json(const struct codec_json_strings *tags)
 {
-    struct codec_out out = {.grow = delivery_text_grow};
+    struct codec_out out = {.grow = array_grow_out};
     struct codec_json_writer w = codec_json_writer_on(&out);
     if (tags->count == 0)
         return NULL;

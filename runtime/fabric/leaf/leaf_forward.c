@@ -97,7 +97,7 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
     struct leaf *f = leaf_of(link_of_peer(to->peer));
     message_share(whole);
     struct message copy = *whole, *m = &copy;
-    SCOPED_OUT hdr = {.grow = delivery_text_grow};
+    SCOPED_OUT hdr = {.grow = array_grow_out};
     if (!f->headers)
         m->hdr = SLICE_EMPTY;
     bool known = leaf_rename_requestor(f, m, &hdr);
@@ -266,7 +266,7 @@ static bool requester_may_publish(void *ctx, slice subject)
     if (!slice_starts(subject, api) || !slice_starts(r->mapped, api) || r->sent.len < call.len ||
         !slice_eq(slice_from(r->sent, r->sent.len - call.len), call))
         return leaf_peer_may_publish(&r->leaf->link, subject);
-    SCOPED_OUT related = {.grow = delivery_text_grow};
+    SCOPED_OUT related = {.grow = array_grow_out};
     codec_out_put(&related, slice_first(r->sent, r->sent.len - call.len));
     codec_out_put(&related, slice_from(subject, api.len));
     return codec_out_ok(&related) && leaf_peer_may_publish(&r->leaf->link, codec_out_slice(&related));
@@ -523,7 +523,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     from.requeued = (via.len > 0 && l->peer.spoke && is_from_own_cluster(f, via)) ||
                     leaf_repeats_stream_import(f, &from, m.message.subject);
     frame_count_in(d, f->principal.account, ACCOUNT_LEAFS, &m.message);
-    struct codec_out bound = {.grow = delivery_text_grow};
+    struct codec_out bound = {.grow = array_grow_out};
     if (!leaf_bind_requestor(f, &m, &bound)) {
         free(bound.ptr);
         frame_read_free(&m, &from);

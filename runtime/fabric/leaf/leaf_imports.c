@@ -78,7 +78,7 @@ struct marking {
 /* Marks a service import, and those that the exporter applies to the request in turn. */
 static void mark_service(struct marking *m, const struct service_import *im, slice subject, unsigned depth)
 {
-    SCOPED_OUT text = {.grow = delivery_text_grow};
+    SCOPED_OUT text = {.grow = array_grow_out};
     slice there = import_exporter_subject(im, subject, &text);
     if (m->count < PASSED_IMPORTS_MAX)
         m->count += mark_of(m->leaf, im->exporter->account, there, true, m->room->texts[m->count]).len > 0;
@@ -138,7 +138,7 @@ bool leaf_has_imported(const struct origin *from, const struct account *exporter
 bool leaf_repeats_stream_import(const struct leaf *f, const struct origin *from, slice subject)
 {
     const struct share *share = has_marks(from) ? account_share(f->principal.account) : NULL;
-    SCOPED_OUT text = {.grow = delivery_text_grow};
+    SCOPED_OUT text = {.grow = array_grow_out};
     bool repeats = false;
     for (size_t i = 0; share != NULL && !repeats && i < share->stream_count; i++) {
         const struct stream_import *im = share->streams[i].import;

@@ -111,7 +111,7 @@ static slice mapped_domain_of(const struct account *a, struct codec_out *out)
 static bool get_remote_store(const struct leaf *f, char hash[MQTT_NAME_HASH])
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
-    SCOPED_OUT mapped = {.grow = delivery_text_grow};
+    SCOPED_OUT mapped = {.grow = array_grow_out};
     slice domain = o->mqtt_domain;
     bool is_open = false;
     for (size_t i = 0; i < o->redirected_account_count; i++) {

@@ -78,7 +78,7 @@ static void send_to_all(struct leaf_account *a, slice text, struct touched *t)
 
 void leaf_nodes_send_urls(struct leaf_nodes *n, struct touched *t)
 {
-    struct codec_out out = {.grow = delivery_text_grow};
+    struct codec_out out = {.grow = array_grow_out};
     struct codec_info info = link_own_info(&n->options.params, &n->options.info);
     if (n->options.host == NULL)
         return;

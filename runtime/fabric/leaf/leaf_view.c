@@ -154,7 +154,7 @@ static void fill_leaf_view(struct leaf *f, struct leaf_view *v)
                             .in_msgs = atomic_load_explicit(&l->in_msgs, memory_order_relaxed),
                             .in_bytes = atomic_load_explicit(&l->in_bytes, memory_order_relaxed),
                             .subscriptions = f->interests,
-                            .subjects = {.grow = delivery_text_grow}};
+                            .subjects = {.grow = array_grow_out}};
     v->jwt = f->jwt == NULL ? NULL : must_strdup(f->jwt);
     v->issuer = f->issuer == NULL ? NULL : must_strdup(f->issuer);
     v->tags = f->tags == NULL ? NULL : must_strdup(f->tags);

@@ -19,7 +19,7 @@ static bool disable_tracing(struct traced *t, struct message *m)
 {
     t->on = true;
     t->tells = false;
-    t->hdr = (struct codec_out){.grow = delivery_text_grow};
+    t->hdr = (struct codec_out){.grow = array_grow_out};
     codec_headers_set_unchecked(&t->hdr, m->hdr, SLICE_LIT(MSG_TRACE_DEST), SLICE_LIT(MSG_TRACE_DISABLED));
     m->hdr = codec_out_slice(&t->hdr);
     m->body = NULL; /* The shared body still has the old headers. */

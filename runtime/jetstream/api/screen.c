@@ -373,7 +373,7 @@ bool js_screen(struct delivery *d, struct origin *from, struct account *a, const
     if (a->system || (call.len == 0 &&
                       !(targets_asks_for_next(m->data) && slice_starts(m->subject, SLICE_LIT("$JS.ACK.")))))
         return false;
-    struct request r = {d, from, a, m, p, call, {.grow = delivery_text_grow}};
+    struct request r = {d, from, a, m, p, call, {.grow = array_grow_out}};
     const bool passes = screen_call(&r), is_marked = r.hdr.len > 0;
     if (passes && is_marked)
         *takers = publish_marked(&r);

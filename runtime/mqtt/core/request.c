@@ -696,7 +696,7 @@ bool mqtt_send_request(struct mqtt_account *a, struct net_loop *l, const struct 
     struct mqtt_request_table *list = &a->host->calls[l->index];
     struct mqtt_pending_request *again = q->handle != NULL ? *q->handle : NULL;
     char room[MQTT_REPLY_MAX];
-    struct codec_out on_stack = codec_out_on(room, sizeof room), hdr = {.grow = delivery_text_grow};
+    struct codec_out on_stack = codec_out_on(room, sizeof room), hdr = {.grow = array_grow_out};
     if (list->stopped)
         return false;
     slice subject = subject_in_domain(a, q->subject);

@@ -89,7 +89,7 @@ static void write_line(struct client *c, const char *direction, const char *name
 
 void mqtt_trace_in(struct client *c, const struct codec_mqtt_event *ev)
 {
-    struct codec_out out = {.grow = delivery_text_grow};
+    struct codec_out out = {.grow = array_grow_out};
     switch (ev->type) {
     case CODEC_MQTT_CONNECT:
         put_connect(&out, &ev->connect);
@@ -117,14 +117,14 @@ void mqtt_trace_in(struct client *c, const struct codec_mqtt_event *ev)
 
 void mqtt_trace_fault(struct client *c, enum codec_mqtt_type type, const char *text)
 {
-    struct codec_out out = {.grow = delivery_text_grow};
+    struct codec_out out = {.grow = array_grow_out};
     put(&out, text);
     write_line(c, "<<-", codec_mqtt_type_name(type), &out);
 }
 
 void mqtt_trace_out(struct client *c, const struct codec_mqtt_event *ev)
 {
-    struct codec_out out = {.grow = delivery_text_grow};
+    struct codec_out out = {.grow = array_grow_out};
     switch (ev->type) {
     case CODEC_MQTT_CONNACK:
         put_flag(&out, "sp=", ev->connack.session_present);

@@ -23,7 +23,7 @@ static slice pub_header(const struct mqtt_publisher *s, const struct mqtt_public
                         struct codec_out *out)
 {
     const char *msg_id = stored ? p->msg_id : "", *session = stored && s->is_named ? s->session->hash : "";
-    *out = (struct codec_out){.grow = delivery_text_grow};
+    *out = (struct codec_out){.grow = array_grow_out};
     codec_out_put(out, SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:"));
     codec_out_byte(out, (char)('0' + p->qos));
     codec_out_put(out, SLICE_LIT("\r\n"));
@@ -49,7 +49,7 @@ static slice pub_header(const struct mqtt_publisher *s, const struct mqtt_public
 
 bool mqtt_may_use_targets(struct client *c, const struct mqtt_publication *p)
 {
-    struct codec_out hdr = {.grow = delivery_text_grow};
+    struct codec_out hdr = {.grow = array_grow_out};
     if (c->principal.perms == NULL)
         return true;
     if (p->lines.len > 0) {
@@ -159,7 +159,7 @@ static void start_write(const struct mqtt_publisher *s, slice subject, slice hdr
 static void retain(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice subject,
                    struct mqtt_ack *a)
 {
-    SCOPED_OUT hdr = {.grow = delivery_text_grow};
+    SCOPED_OUT hdr = {.grow = array_grow_out};
     char flags[16];
     size_t len, topic_len = mqtt_topic_of(subject, NULL);
     char *to = prefixed_subject("$MQTT.rmsgs.", subject, &len);

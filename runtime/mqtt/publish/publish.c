@@ -128,7 +128,7 @@ static bool send_request_for_ack(struct mqtt_ack *a, const struct mqtt_request *
 /* Requests the message that is staged on this subject. Returns false after closing the connection. */
 static bool load_staged(struct mqtt_ack *a, slice subject, mqtt_reply_fn *fn)
 {
-    SCOPED_OUT body = {.grow = delivery_text_grow};
+    SCOPED_OUT body = {.grow = array_grow_out};
     const struct mqtt_request q = {.kind = "ML",
                                    .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_qos2in"),
                                    .body =
@@ -220,7 +220,7 @@ static void publish_for_closed(const struct mqtt_publication *p, struct mqtt_ack
 static slice stage_subject(const struct client *c, uint16_t id, char **text)
 {
     char last[8];
-    struct codec_out out = {.grow = delivery_text_grow};
+    struct codec_out out = {.grow = array_grow_out};
     snprintf(last, sizeof last, "%u", id);
     mqtt_put_stage_prefix(mqtt_of(c)->session, &out);
     codec_out_put(&out, slice_str(last));
@@ -351,7 +351,7 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
         mqtt_of(c)->account->stages = true;
     slice where = stage_subject(c, p->packet_id, &to);
     struct mqtt_ack *a = where.len == 0 ? NULL : add_ack(c, CODEC_MQTT_PUBREC, p->packet_id);
-    SCOPED_OUT hdr = {.grow = delivery_text_grow};
+    SCOPED_OUT hdr = {.grow = array_grow_out};
     char flags[32];
     snprintf(flags, sizeof flags, "Nmqtt-Pub:2%x\r\n", (p->dup ? 8u : 0u) | 4u | (p->retain ? 1u : 0u));
     codec_out_put(&hdr, SLICE_LIT("NATS/1.0\r\n"));
@@ -446,7 +446,7 @@ static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
     }
     unsigned nibble = flags.len < 2 ? 0 : hex_digit(flags.ptr[1]);
     mqtt_release_id(mqtt_of(a->client)->account, staged, msg_id);
-    SCOPED_OUT lines = {.grow = delivery_text_grow};
+    SCOPED_OUT lines = {.grow = array_grow_out};
     slice reply = SLICE_EMPTY;
     mqtt_properties_lines(staged->hdrs, &lines);
     codec_headers_get_unchecked(staged->hdrs, SLICE_LIT("Nmqtt-Reply"), &reply);
@@ -517,7 +517,7 @@ static void on_copy_requested(void *ctx, const struct mqtt_reply *r)
 static bool request_mapped_copy(struct mqtt_ack *a, slice id)
 {
     const struct mqtt_js_message *staged = &a->loaded->message;
-    struct codec_out subject = {.grow = delivery_text_grow}, hdr = {.grow = delivery_text_grow};
+    struct codec_out subject = {.grow = array_grow_out}, hdr = {.grow = array_grow_out};
     slice topic, flags;
     if (!codec_headers_get_unchecked(staged->hdrs, SLICE_LIT("Nmqtt-Subject"), &topic) || topic.len == 0 ||
         !codec_headers_get_unchecked(staged->hdrs, SLICE_LIT("Nmqtt-Pub"), &flags))
@@ -571,7 +571,7 @@ static void on_mark_loaded(void *ctx, const struct mqtt_reply *r)
 static void on_loaded(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
-    SCOPED_OUT subject = {.grow = delivery_text_grow};
+    SCOPED_OUT subject = {.grow = array_grow_out};
     const bool may_have_mark = mqtt_parse_response(r, a->loaded) && a->loaded->has_message && !a->staged_here;
     if (!may_have_mark || !load_staged(a, mqtt_mark_subject(&a->loaded->message, &subject), on_mark_loaded))
         end_loading(a);
@@ -670,7 +670,7 @@ void mqtt_stamp_publisher(struct account *a, const struct client *c, slice subje
     if (!stamp_is_on(share) || !codec_out_ok(lines))
         return;
     const bool is_named = c != NULL && c->stamp != NULL && stamp_is_chosen(share, subject);
-    struct codec_out stamped = {.grow = delivery_text_grow};
+    struct codec_out stamped = {.grow = array_grow_out};
     stamp_put_lines(&stamped, codec_out_slice(lines), is_named ? slice_str(c->stamp) : SLICE_EMPTY);
     free(lines->ptr);
     *lines = stamped;
@@ -686,7 +686,7 @@ static void map_and_publish(struct client *c, const struct codec_mqtt_publish *p
     }
     if (!check_max_payload(c, p, said, subject))
         return;
-    SCOPED_OUT lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
+    SCOPED_OUT lines = {.grow = array_grow_out}, reply = {.grow = array_grow_out};
     if (p->properties.len > 0)
         mqtt_properties_read(p->properties, mqtt_wall_ns(mqtt_of(c)->host) / 1000000, &lines, &reply);
     mqtt_stamp_publisher(client_account(c), c, subject, &lines);
@@ -722,7 +722,7 @@ static bool names_checked_reply(const struct client *c, slice properties)
 
 bool mqtt_awaits_peers(struct client *c, slice subject, slice properties)
 {
-    struct codec_out lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
+    struct codec_out lines = {.grow = array_grow_out}, reply = {.grow = array_grow_out};
     if (!names_checked_reply(c, properties))
         return false;
     mqtt_properties_read(properties, 0, &lines, &reply);

@@ -44,7 +44,7 @@ void mqtt_free_will(struct client *c)
 static struct mqtt_will *copy_with_login(struct client *c, const struct mqtt_will *w)
 {
     struct mqtt_will bound = *w;
-    SCOPED_OUT login = {.grow = delivery_text_grow};
+    SCOPED_OUT login = {.grow = array_grow_out};
     bool ok = login_record_write(c, mqtt_settings_now(mqtt_of(c)->host).hubs > 0, &login, &bound.configured);
     bound.login = codec_out_slice(&login);
     struct mqtt_will *copy = ok ? mqtt_will_copy(&bound, mqtt_publisher_of(c).user) : NULL;
@@ -101,7 +101,7 @@ bool mqtt_will_renew(struct client *c)
 static void publish_as(const struct mqtt_publisher *s, const struct mqtt_will *w)
 {
     char msg_id[MQTT_NAME] = "";
-    struct codec_out lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
+    struct codec_out lines = {.grow = array_grow_out}, reply = {.grow = array_grow_out};
     const struct mqtt_stamp client = {slice_str(s->session->hash), s->session->lifecycle.connected};
     if (w->retain && mqtt_sync_has_moved(s->account->sync, w->subject, client))
         return;
@@ -190,7 +190,7 @@ void mqtt_will_settle(struct mqtt_session *s)
 
 bool mqtt_will_fits_link(const struct mqtt_host *h, const struct mqtt_will *w)
 {
-    SCOPED_OUT lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
+    SCOPED_OUT lines = {.grow = array_grow_out}, reply = {.grow = array_grow_out};
     mqtt_properties_read(w->properties, 0, &lines, &reply);
     return codec_out_ok(&reply) && mqtt_fits_link(h, w->subject, codec_out_slice(&reply));
 }
@@ -202,7 +202,7 @@ bool mqtt_will_survives_shutdown(struct mqtt_host *h, const struct mqtt_will *w)
 
 static bool may_use_targets(struct client *c, const struct mqtt_will *w)
 {
-    SCOPED_OUT lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
+    SCOPED_OUT lines = {.grow = array_grow_out}, reply = {.grow = array_grow_out};
     mqtt_properties_read(w->properties, 0, &lines, &reply);
     return codec_out_ok(&lines) && codec_out_ok(&reply) &&
            mqtt_may_use_targets(c, &(struct mqtt_publication){.subject = w->subject,

@@ -107,7 +107,7 @@ static void on_old_message(void *ctx, const struct mqtt_reply *r)
 {
     struct layout_check *g = ctx;
     struct mqtt_js_response answer;
-    SCOPED_OUT body = {.grow = delivery_text_grow};
+    SCOPED_OUT body = {.grow = array_grow_out};
     if (mqtt_parse_response(r, &answer))
         end(g, &(struct mqtt_js_error){.description = SLICE_LIT("old layout: " MQTT_OLD_LAYOUT_REMEDY)});
     else if (answer.error.err_code != JS_ERR_NO_MESSAGE_FOUND)

@@ -355,7 +355,7 @@ static void remove_forbidden(struct mqtt_account *a, struct net_loop *l)
     remove_if(a->retained, lost_permission, a, &removed);
     pthread_mutex_unlock(&a->retained->lock);
     for (size_t i = 0; i < removed.count; i++) {
-        SCOPED_OUT to = {.grow = delivery_text_grow};
+        SCOPED_OUT to = {.grow = array_grow_out};
         codec_out_put(&to, SLICE_LIT(MQTT_RETAINED_PREFIX));
         codec_out_put(&to, removed.items[i]->subject);
         if (codec_out_ok(&to))

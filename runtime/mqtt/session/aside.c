@@ -15,7 +15,7 @@ void mqtt_aside_write(struct mqtt_session *s, const char *name, slice body, mqtt
                       void *ctx)
 {
     char room[MQTT_NAME];
-    struct codec_out subject = {.grow = delivery_text_grow}, hdr = codec_out_on(room, sizeof room);
+    struct codec_out subject = {.grow = array_grow_out}, hdr = codec_out_on(room, sizeof room);
     codec_out_put(&hdr, SLICE_LIT("NATS/1.0\r\n"));
     mqtt_put_stage_domain(s->account, &hdr);
     codec_out_put(&hdr, SLICE_LIT("\r\n"));
@@ -30,7 +30,7 @@ void mqtt_aside_write(struct mqtt_session *s, const char *name, slice body, mqtt
 static void request_by_subject(struct mqtt_session *s, struct mqtt_request q, const char *key,
                                const char *name, mqtt_session_reply_fn *fn, void *ctx)
 {
-    SCOPED_OUT subject = {.grow = delivery_text_grow}, body = {.grow = delivery_text_grow};
+    SCOPED_OUT subject = {.grow = array_grow_out}, body = {.grow = array_grow_out};
     struct codec_json_writer w = codec_json_writer_on(&body);
     codec_json_object(&w);
     codec_json_put_string(&w, key, subject_of(s, name, &subject));

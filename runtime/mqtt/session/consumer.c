@@ -16,7 +16,7 @@ static const char *stream_of(const struct mqtt_feed *f)
 
 static void put_filter_subject(const struct mqtt_feed *f, struct codec_json_writer *w)
 {
-    SCOPED_OUT subject = {.grow = delivery_text_grow};
+    SCOPED_OUT subject = {.grow = array_grow_out};
     bool pubrel = f->kind == MQTT_FEED_PUBREL;
     codec_out_put(&subject, pubrel ? SLICE_LIT("$MQTT.out.pubrel.") : SLICE_LIT("$MQTT.msgs."));
     codec_out_put(&subject, pubrel ? slice_str(f->session->hash) : mqtt_feed_subject(f));
@@ -189,7 +189,7 @@ static void on_created(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
 
 static void create(struct mqtt_feed *f)
 {
-    SCOPED_OUT body = {.grow = delivery_text_grow};
+    SCOPED_OUT body = {.grow = array_grow_out};
     struct codec_json_writer w = codec_json_writer_on(&body);
     codec_json_object(&w);
     codec_json_put_string(&w, "stream_name", slice_str(stream_of(f)));

@@ -82,7 +82,7 @@ static bool prepare_head(struct client *to, const struct mqtt_out *p, struct hea
     uint32_t most = mqtt_of(to)->max_packet;
     uint8_t room[4];
     bool v5 = mqtt_is_v5(to);
-    *h = (struct head){.more = {.grow = delivery_text_grow}, .topic = mqtt_topic_of(p->subject, NULL)};
+    *h = (struct head){.more = {.grow = array_grow_out}, .topic = mqtt_topic_of(p->subject, NULL)};
     if (v5)
         put_properties(to, p, &h->more);
     measure(h, p, v5);

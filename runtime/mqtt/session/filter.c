@@ -28,7 +28,7 @@ static void unsubscribe(struct client *c, slice sid)
 
 void mqtt_unlisten(struct client *c, slice key)
 {
-    struct codec_out sid = {.grow = delivery_text_grow};
+    struct codec_out sid = {.grow = array_grow_out};
     if (c->conn.closing)
         return;
     unsubscribe(c, key);
@@ -40,7 +40,7 @@ void mqtt_unlisten(struct client *c, slice key)
 /* A user who may subscribe to "home.>" but not to "home" gets the filter "home/#" without its parent. */
 static bool listen_to_parent(struct client *c, slice key, uint8_t flags, uint32_t options)
 {
-    struct codec_out sid = {.grow = delivery_text_grow};
+    struct codec_out sid = {.grow = array_grow_out};
     slice subject = key, group = mqtt_take_group(&subject), parent = mqtt_parent_of(subject);
     if (parent.len == 0 || !client_may_subscribe_part(c, parent, group))
         return true;

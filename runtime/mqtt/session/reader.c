@@ -239,7 +239,7 @@ static bool concerns_restricted_filter(const void *session, slice pattern)
  * a queue, and on allocation failure. */
 static char *copy_rules(slice rules, bool (*is_wanted)(const void *ctx, slice pattern), const void *ctx)
 {
-    SCOPED_OUT few = {.grow = delivery_text_grow};
+    SCOPED_OUT few = {.grow = array_grow_out};
     if (rules.len > QUEUE_SHORT_RULES_MAX) {
         read_rules_select(rules, is_wanted, ctx, &few);
         rules = codec_out_ok(&few) && few.len <= QUEUE_RULES_MAX ? codec_out_slice(&few) : SLICE_EMPTY;

@@ -115,7 +115,7 @@ static void write_filters(struct mqtt_session *s, struct codec_json_writer *w)
 static bool write_consumers(struct mqtt_session *s, struct codec_json_writer *w)
 {
     struct members cons = {.w = w, .name = "cons"};
-    SCOPED_OUT id = {.grow = delivery_text_grow};
+    SCOPED_OUT id = {.grow = array_grow_out};
     bool ok = true;
     MQTT_EACH_FILTER(s, f)
     {

@@ -344,7 +344,7 @@ void mqtt_session_save(struct mqtt_session *s, bool required)
     if (s->seq != 0 || !s->account->host->alone)
         snprintf(hdr, sizeof hdr, "NATS/1.0\r\nNats-Expected-Last-Subject-Sequence:%llu\r\n\r\n",
                  (unsigned long long)s->seq);
-    SCOPED_OUT body = {.grow = delivery_text_grow};
+    SCOPED_OUT body = {.grow = array_grow_out};
     struct mqtt_request q = {.kind = "SP", .hash = slice_str(s->hash), .hdr = slice_str(hdr)};
     /* An unwatched save does not make the reapers of other servers watch the record. An open session needs no
      * new watch, because the save at login has already shown them that this server has it. */
@@ -371,7 +371,7 @@ static void on_removed(struct mqtt_session *s, void *, struct mqtt_js_response *
  * with PUBREL. */
 static void purge_staged(struct mqtt_session *s)
 {
-    SCOPED_OUT filter = {.grow = delivery_text_grow}, body = {.grow = delivery_text_grow};
+    SCOPED_OUT filter = {.grow = array_grow_out}, body = {.grow = array_grow_out};
     struct codec_json_writer w = codec_json_writer_on(&body);
     struct mqtt_request q = {.kind = "SG"};
     mqtt_put_stage_prefix(s, &filter);

@@ -26,7 +26,7 @@ const struct flag health_flags[] = {
 static slice read_failure(struct http_request request)
 {
     struct http_connection *connection = http_connection_new();
-    struct http_response response = {.body.grow = delivery_text_grow};
+    struct http_response response = {.body.grow = array_grow_out};
     char error[HTTP_ERROR_MAX];
     request.method = "GET";
     bool has_body = http_call(connection, &request, &response, error);

@@ -123,7 +123,7 @@ static bool is_reported(const char *text)
         if (!is_running(i))
             continue;
         struct server *server = sim_server_core(g.rig.servers[i]);
-        struct codec_out out = {.grow = delivery_text_grow};
+        struct codec_out out = {.grow = array_grow_out};
         struct codec_json_writer w = codec_json_writer_on(&out);
         codec_json_object(&w);
         problem_book_write(&server->monitor->problems.book, &w, accounts_now(&server->host.accounts),

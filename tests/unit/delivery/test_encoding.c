@@ -28,7 +28,7 @@ static void test_accepted(void)
 
 static struct codec_out text_of(size_t len)
 {
-    struct codec_out out = {.grow = delivery_text_grow};
+    struct codec_out out = {.grow = array_grow_out};
     while (out.len < len)
         codec_out_put(&out, slice_first(SLICE_LIT("{\"name\":\"value\"},"), len - out.len));
     return out;

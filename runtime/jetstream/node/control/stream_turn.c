@@ -205,7 +205,7 @@ static enum handover_verdict hand_over_traced(struct handover *handover, const s
     headers_read(&headers, l->hdr);
     if (!header_found(&headers, HEADER_TRACE_DEST))
         return handover_take(handover, l);
-    SCOPED_OUT hdr = {.grow = delivery_text_grow};
+    SCOPED_OUT hdr = {.grow = array_grow_out};
     struct internal_msg copy = *l;
     codec_headers_set_unchecked(&hdr, l->hdr, SLICE_LIT(MSG_TRACE_DEST), SLICE_LIT(MSG_TRACE_DISABLED));
     if (codec_out_ok(&hdr))

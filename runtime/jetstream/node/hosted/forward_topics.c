@@ -175,7 +175,7 @@ struct import {
 
 static void add_imported(const struct copies *c, const struct import *im, slice subject)
 {
-    struct codec_out text = {.grow = delivery_text_grow};
+    struct codec_out text = {.grow = array_grow_out};
     if (!codec_subject_matches(im->pattern, subject))
         return;
     if (im->transform != NULL)
