@@ -110,6 +110,31 @@ include(${CMAKE_CURRENT_LIST_DIR}/allocator.cmake)
 include(${CMAKE_CURRENT_LIST_DIR}/test_plan.cmake)
 include(${CMAKE_CURRENT_LIST_DIR}/test_programs.cmake)
 
+# midge_list_console(DIRECTORY OUTPUT): writes the table console_files (server/console/console.h), which embeds the files
+# of the directory. index.html gets the path "/".
+function(midge_list_console directory output)
+    set(type.html "text/html; charset=utf-8")
+    set(type.css "text/css; charset=utf-8")
+    set(type.js "text/javascript; charset=utf-8")
+    set(type.svg "image/svg+xml")
+    file(GLOB_RECURSE paths CONFIGURE_DEPENDS RELATIVE ${directory}
+        ${directory}/*.html ${directory}/*.css ${directory}/*.js ${directory}/*.svg)
+    foreach(path ${paths})
+        cmake_path(GET path EXTENSION LAST_ONLY extension)
+        string(MAKE_C_IDENTIFIER "file_${path}" name)
+        string(APPEND arrays "static const uint8_t ${name}[] = {\n#embed \"${directory}/${path}\"\n};\n")
+        string(REGEX REPLACE "^index\\.html$" "" path ${path})
+        string(APPEND rows "    {\"/${path}\", \"${type${extension}}\", {${name}, sizeof ${name}}},\n")
+    endforeach()
+    file(CONFIGURE OUTPUT ${output} @ONLY CONTENT [[
+/* The word __TIME__ keeps ccache out of its direct mode, which misses a change of an embedded file. */
+#include "server/console/console.h"
+@arrays@const struct websocket_file console_files[] = {
+@rows@};
+const size_t console_file_count = sizeof console_files / sizeof console_files[0];
+]])
+endfunction()
+
 # midge_program(NAME FOLDER DEPENDS targets...): FOLDER/*.c but main.c, and those of its parts, are a library
 # that tests link, too.
 function(midge_program name folder)
@@ -120,24 +145,8 @@ function(midge_program name folder)
         list(APPEND sources ${part_sources})
     endforeach()
     list(REMOVE_ITEM sources ${CMAKE_SOURCE_DIR}/${folder}/main.c)
-    file(GLOB pages CONFIGURE_DEPENDS ${folder}/monitor/*.html)
-    foreach(page ${pages}) # PAGE.html as PAGE_html[]
-        get_filename_component(page_name ${page} NAME_WE)
-        set(out ${CMAKE_BINARY_DIR}/${page_name}_html.c)
-        add_custom_command(OUTPUT ${out} DEPENDS ${page} ${CMAKE_SOURCE_DIR}/cmake/page.cmake VERBATIM
-            COMMAND ${CMAKE_COMMAND} -DFROM=${page} -DTO=${out} -DNAME=${page_name}_html -P ${CMAKE_SOURCE_DIR}/cmake/page.cmake
-            COMMENT "${page_name}.html")
-        list(APPEND sources ${out})
-    endforeach()
-    set(site ${CMAKE_SOURCE_DIR}/${folder}/console/page)
-    file(GLOB_RECURSE site_files CONFIGURE_DEPENDS ${site}/*)
-    if(site_files)
-        set(out ${CMAKE_BINARY_DIR}/console_files.c)
-        add_custom_command(OUTPUT ${out} DEPENDS ${site_files} ${CMAKE_SOURCE_DIR}/cmake/site.cmake VERBATIM
-            COMMAND ${CMAKE_COMMAND} -DFROM=${site} -DTO=${out} -DNAME=console -P ${CMAKE_SOURCE_DIR}/cmake/site.cmake
-            COMMENT "the console's files")
-        list(APPEND sources ${out})
-    endif()
+    midge_list_console(${CMAKE_SOURCE_DIR}/${folder}/console/page ${CMAKE_BINARY_DIR}/console_files.c)
+    list(APPEND sources ${CMAKE_BINARY_DIR}/console_files.c)
     midge_warnings_for(${sources} ${CMAKE_SOURCE_DIR}/${folder}/main.c)
     if(sources)
         add_library(midge-${folder} STATIC ${sources})

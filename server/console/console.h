@@ -10,7 +10,7 @@
 #include "server/config/options.h"
 #include "websocket/site.h"
 
-/* cmake/site.cmake generates this table from page/. */
+/* cmake/modules.cmake generates this table from page/. */
 extern const struct websocket_file console_files[];
 extern const size_t console_file_count;
 

@@ -2,7 +2,10 @@
 #include "base/path.h"
 #include "server/monitor/view_request.h"
 
-extern const unsigned char dashboard_html[]; /* The contents of dashboard.html, NUL-terminated. */
+/* The word __TIME__ keeps ccache out of its direct mode, which misses a change of an embedded file. */
+static const uint8_t dashboard[] = {
+#embed "dashboard.html"
+};
 
 static const char style[] =
     "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n"
@@ -46,7 +49,7 @@ void view_root(struct view_request *a)
 
 void view_dashboard(struct view_request *a)
 {
-    codec_out_put(&a->text.out, slice_str((const char *)dashboard_html));
+    codec_out_put(&a->text.out, slice_make(dashboard, sizeof dashboard));
     a->type = "text/html; charset=utf-8";
     view_end(a, a->home);
 }

@@ -14,21 +14,30 @@
 
 #define NO_FILES "-"
 
-extern const unsigned char completion_bash[], completion_zsh[], completion_fish[];
+/* The word __TIME__ keeps ccache out of its direct mode, which misses a change of an embedded file. */
+static const uint8_t bash_script[] = {
+#embed "../../../cmake/package/midge.bash"
+};
+static const uint8_t zsh_script[] = {
+#embed "../../../cmake/package/_midge"
+};
+static const uint8_t fish_script[] = {
+#embed "../../../cmake/package/midge.fish"
+};
 
 static void run_bash(void)
 {
-    fputs((const char *)completion_bash, stdout);
+    fwrite(bash_script, 1, sizeof bash_script, stdout);
 }
 
 static void run_zsh(void)
 {
-    fputs((const char *)completion_zsh, stdout);
+    fwrite(zsh_script, 1, sizeof zsh_script, stdout);
 }
 
 static void run_fish(void)
 {
-    fputs((const char *)completion_fish, stdout);
+    fwrite(fish_script, 1, sizeof fish_script, stdout);
 }
 
 static const struct flag *flag_of(const struct command *c, const char *word)
