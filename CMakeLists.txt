@@ -55,7 +55,11 @@ midge_module(websocket DEPENDS midge-net midge-codec LINK PkgConfig::ZLIB)
 midge_module(client  DEPENDS midge-websocket midge-delivery midge-account midge-interest midge-net midge-codec)
 midge_module(fabric  DEPENDS midge-client midge-delivery midge-account midge-interest midge-net midge-codec)
 midge_module(jetstream DEPENDS midge-delivery midge-account midge-raft midge-tier midge-store midge-interest midge-net midge-codec)
-midge_module(mqtt    DEPENDS midge-jetstream midge-client midge-store midge-delivery midge-account midge-interest midge-net midge-codec)
+midge_module(mqtt    DEPENDS midge-jetstream midge-fabric midge-client midge-store midge-delivery midge-account midge-interest midge-net midge-codec)
+# The one way up: delivery, fabric and jetstream call runtime/mqtt/hooks.h. GNU ld reads each archive of this cycle only
+# once in a pass, so it may need a pass for each.
+target_link_libraries(midge-delivery PUBLIC midge-mqtt)
+set_property(TARGET midge-mqtt PROPERTY LINK_INTERFACE_MULTIPLICITY 5)
 midge_module(http    DEPENDS midge-jetstream midge-client midge-websocket midge-delivery midge-account midge-net midge-codec)
 midge_program(midge server DEPENDS midge-http midge-mqtt midge-jetstream midge-fabric midge-client midge-websocket midge-delivery
     midge-raft midge-store midge-account midge-interest midge-net midge-codec PkgConfig::ZLIB ${CMAKE_DL_LIBS})

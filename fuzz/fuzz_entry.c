@@ -2,7 +2,7 @@
  * of an MQTT queue: refused, or read into what is written and read again unchanged. */
 #include "account/read_rules.h"
 #include "fuzz.h"
-#include "jetstream/mqtt_queues/wire.h"
+#include "mqtt/queues/wire.h"
 #include "unit/jetstream/group_log/entry_again.h"
 
 static void read_state(slice bytes)

@@ -12,8 +12,13 @@ other. Other code may include only those of their headers that do not bring in F
 Calls. A file may name only the functions and global objects that its own or a lower layer defines. That covers calls,
 addresses that are passed on, and declarations that avoid an include.
 
+MQTT. The parts in MQTT_CALLERS reach runtime/mqtt, which is above them, only through the table in MQTT_HOOKS. So that
+its logic does not move back, none of their files may have "mqtt" in its name, or spell one of MQTT's subjects or
+headers. The exceptions are the MQTT_AWARE_RULES, which decide on the reserved subjects of all protocols in one place.
+
 Private headers. A header named *_private.h may be included only by the files of its own directory, whether directly or
-through other headers. That excludes the subdirectories too. Tests and fuzzers may include any header.
+through other headers. That excludes the subdirectories too. Tests and fuzzers may include any header. A directory
+of MQTT_CALLERS shares its private headers with the directory that implements its hooks.
 
 The build cannot enforce these rules, because every module has all of runtime/ on its include path.
 Exit status 1: findings.
@@ -28,11 +33,12 @@ LAYERS = (
     "include", "codec", "base", "net", "interest", "identity", "account", "store", "tier", "raft", "delivery",
     "websocket", "client", "fabric/link", "fabric/route", "fabric/gateway", "fabric/leaf", "fabric",
     "jetstream/config", "jetstream/consumer", "jetstream/stream", "jetstream/source",
-    "jetstream/mqtt_queues", "jetstream/catalog", "jetstream/api", "jetstream/directory", "jetstream/raft_groups",
+    "jetstream/catalog", "jetstream/api", "jetstream/directory", "jetstream/raft_groups",
     "jetstream/group_log", "jetstream/assignments",
     "jetstream/node/core", "jetstream/node/handover", "jetstream/node/hosted", "jetstream/node/replica",
     "jetstream/node/consumers", "jetstream/node/backup", "jetstream/node/control", "jetstream/node/recovery",
     "jetstream/node/requests", "jetstream/node/clustered", "jetstream/node",
+    "mqtt/delivery", "mqtt/leaf", "mqtt/queues", "mqtt/stream", "mqtt/node",
     "mqtt/format", "mqtt/core", "mqtt/retained", "mqtt/session", "mqtt/publish", "mqtt/upkeep", "mqtt/connection",
     "mqtt", "http",
     *(f"server/{part}" for part in ("process", "heap", "http_client", "s3", "oidc", "config", "console", "ocsp",
@@ -49,6 +55,13 @@ PRIVATE = "_private.h"
 INTERFACES = {"jetstream/node/node.h": "jetstream/node/core", "jetstream/node/view.h": "jetstream/node/core",
               "mqtt/mqtt.h": "mqtt/core", "fabric/fabric.h": "fabric/route", "fabric/view.h": "fabric/route",
               "server/commands/cli/table.h": "server/config"}
+MQTT_HOOKS = "mqtt/hooks.h"  # It counts as a header of delivery.
+MQTT_CALLERS = {"delivery": "mqtt/delivery", "fabric/leaf": "mqtt/leaf", "jetstream/stream": "mqtt/stream",
+                "jetstream/node": "mqtt/node"}
+MQTT_AWARE_RULES = ("delivery/api_guard.c", "delivery/stamp.c", "delivery/stamp_lines.c", "delivery/targets.h",
+                    "delivery/targets_rules.c", "fabric/leaf/leaf_choice.c", "fabric/leaf/leaf_guard.c",
+                    "fabric/leaf/leaf_rules.c", "fabric/leaf/leaf_rules_private.h")
+MQTT_LITERAL = re.compile(r'".*(?:\$MQTT\.|Nmqtt-)')
 NOT_CODE = re.compile(r"""/\*.*?\*/|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'""", re.DOTALL)
 # clang-format begins a definition in the first column, and puts a function's opening brace on its own line.
 # A name without a prefix is skipped, because parameters have such names too.
@@ -67,6 +80,8 @@ def path_of(name: str, runtime: pathlib.Path) -> pathlib.Path:
 @functools.cache
 def layer_of(path: pathlib.Path, runtime: pathlib.Path, order: tuple[str, ...] = LAYERS) -> str | None:
     """Returns the innermost entry of `order` that contains the file, or None."""
+    if order is LAYERS and path == runtime / MQTT_HOOKS:
+        return "delivery"
     inside = [layer for layer in order if path.is_relative_to(path_of(layer, runtime))]
     layer = max(inside, key=len, default=None)
     return None if layer == "server" and path.parent != path_of(layer, runtime) else layer
@@ -126,6 +141,7 @@ def check_calls(files: list[pathlib.Path], root: pathlib.Path, order: tuple[str,
     for path in sorted(layers, key=lambda p: -layers[p]):
         owners |= {name: path for static, name in DEFINITION.findall(code_of(path))
                    if not static or path.suffix == ".h"}
+    owners.pop("mqtt_hooks", None)
     findings = []
     for path, layer in layers.items():
         own = {name for _, name in DEFINITION.findall(code_of(path))}
@@ -161,6 +177,20 @@ def check_file_store(path: pathlib.Path, root: pathlib.Path) -> list[str]:
     return findings
 
 
+def check_mqtt(path: pathlib.Path, root: pathlib.Path) -> list[str]:
+    """Returns one finding for each sign of MQTT's logic in a part that must leave that to the hooks."""
+    runtime, name = root / "runtime", path.relative_to(root)
+    room = next((room for part, room in MQTT_CALLERS.items() if path.is_relative_to(runtime / part)), None)
+    if room is None or path in (runtime / rules for rules in MQTT_AWARE_RULES):
+        return []
+    advice = f"belongs in runtime/{room}, behind a hook of runtime/{MQTT_HOOKS}"
+    if "mqtt" in path.name:
+        return [f"{name}: a file for MQTT {advice}"]
+    text = path.read_text()
+    lines = (text.count("\n", 0, match.start()) + 1 for match in NOT_CODE.finditer(text) if MQTT_LITERAL.match(match[0]))
+    return [f"{name}:{number}: a subject or header of MQTT {advice}" for number in lines]
+
+
 def private_headers(header: pathlib.Path, root: pathlib.Path) -> list[pathlib.Path]:
     """Returns the private headers of its own directory that come with this header, itself included."""
     reached = [header]
@@ -171,9 +201,11 @@ def private_headers(header: pathlib.Path, root: pathlib.Path) -> list[pathlib.Pa
 
 def check_private(path: pathlib.Path, root: pathlib.Path) -> list[str]:
     """Returns one finding for each include that brings in a private header of another directory."""
+    runtime = root / "runtime"
+    allowed = [path.parent, *(runtime / part for part, room in MQTT_CALLERS.items() if path.parent == runtime / room)]
     findings = []
     for number, header in includes(path, root):
-        private = [] if header.parent == path.parent else private_headers(header, root)
+        private = [] if header.parent in allowed else private_headers(header, root)
         if private:
             through = "" if private[0] == header else f"; it comes with {header.name}"
             findings.append(f"{path.relative_to(root)}:{number}: {private[0].relative_to(root)} is private to its "
@@ -188,6 +220,7 @@ def main() -> int:
     findings += check_calls(runtime + server, root, LAYERS) + check_calls(runtime, root, FILE_STORE)
     findings += [line for path in runtime + server for line in check_file_store(path, root)]
     findings += [line for path in runtime + server for line in check_private(path, root)]
+    findings += [line for path in runtime for line in check_mqtt(path, root)]
     for line in findings:
         print(line)
     return 1 if findings else 0

@@ -68,7 +68,6 @@ struct account {
     _Atomic int64_t clients_elsewhere, leafnodes_elsewhere;
     _Atomic int64_t hub_rtt;           /* about the longest recent round trip to a hub, in ns; 0: none */
     atomic_uint streams;               /* that this server hosts */
-    atomic_uint mqtt_warnings;         /* that are yet to be logged: delivery/mqtt_warnings.h */
     struct account_place *places;      /* [first loop] */
     _Atomic bool asked_elsewhere;      /* other servers were asked about theirs */
     _Atomic int64_t max_subscriptions; /* limits of each connection; -1: unlimited */

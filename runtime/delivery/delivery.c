@@ -4,14 +4,13 @@
 #include "base/must.h"
 #include "delivery/api_guard.h"
 #include "delivery/latency_remote.h"
-#include "delivery/mqtt_copy.h"
-#include "delivery/mqtt_warnings.h"
 #include "delivery/peer_streams.h"
 #include "delivery/peers.h"
 #include "delivery/receivers.h"
 #include "delivery/reply_notes.h"
 #include "delivery/stray_inbox.h"
 #include "delivery/mapped_reply.h"
+#include "mqtt/hooks.h"
 
 #include <stdlib.h>
 
@@ -90,6 +89,16 @@ static inline const struct sublist_result *match(struct delivery *d, struct acco
 const struct sublist_result *delivery_match(struct delivery *d, struct account *a, slice subject)
 {
     return match(d, a, subject);
+}
+
+const struct sublist_result *delivery_match_inside(struct delivery *d, struct account *a, slice subject)
+{
+    static const struct sublist_result none;
+    if (d->depth + 1 >= DELIVERY_DEPTH_MAX)
+        return &none;
+    struct sublist_result *r = &d->levels[d->depth + 1].result;
+    sublist_match(a->sublist, subject, d->scratch, r);
+    return r;
 }
 
 /* Adds a peer, and optionally a queue group, to the receivers of the current message. The list is allocated

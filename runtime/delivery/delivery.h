@@ -99,8 +99,8 @@ struct origin_client {
  * of them to serve the queue groups behind the import or mapping (leaf_choice.c). */
 enum hub_choice { HUB_CHOICE_NONE, HUB_CHOSE_THIS, HUB_CHOSE_OTHER };
 
-/* Whether MQTT sessions also get a message from their store (mqtt_copy.h). By default, that holds for what
- * another server sends with MQTT's header. */
+/* Whether MQTT sessions also get a message from their store (mqtt/delivery/copy.h). By default, that holds
+ * for what another server sends with MQTT's header. */
 enum mqtt_copy { MQTT_COPY_DEFAULT, MQTT_COPY_STORED, MQTT_COPY_NONE };
 
 /* The publisher of a message. It must be valid during the call, and the publisher may reuse it. */
@@ -123,7 +123,7 @@ struct origin {
     bool mapped; /* the frame's subject was mapped, so no server has served the new subject's groups */
     enum hub_choice choice;
     enum mqtt_copy mqtt_copy;
-    struct mqtt_capture *capture; /* mqtt_capture.h; NULL: the publisher waits for no stream */
+    struct mqtt_capture *capture; /* NULL: the publisher waits for no stream */
     /* Another cluster's response to a request of this one; it may go wherever there is interest. */
     bool answer;
     /* Another server had no queue member for the message, so only its queue groups remain to be served
@@ -436,6 +436,9 @@ static inline enum delivery_verdict delivery_take(struct delivery *d, struct ori
 /* [loop, online] Returns the account's subscriptions that match `subject`. It is valid until the next match
  * or publish at this depth. */
 const struct sublist_result *delivery_match(struct delivery *d, struct account *a, slice subject);
+/* [loop, online] Like delivery_match, while the match of the current message is still in use. The result is
+ * empty at DELIVERY_DEPTH_MAX. */
+const struct sublist_result *delivery_match_inside(struct delivery *d, struct account *a, slice subject);
 
 /* [loop] Returns whether a message may go to another server although no subscription of that server matches.
  */

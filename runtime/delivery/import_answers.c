@@ -6,8 +6,7 @@
 #include "base/hash.h"
 #include "base/pull_cancel.h"
 #include "delivery/event.h"
-#include "delivery/import_stored.h"
-#include "delivery/mqtt_copy.h"
+#include "delivery/peers.h"
 #include "delivery/receivers.h"
 
 #include <midge/subject.h>
@@ -103,7 +102,7 @@ static bool read_reply_subject(const struct delivery *d, slice subject, uint64_t
     if (subject.len < REPLY_LEN ||
         !answer_id_read(slice_make(subject.ptr + REPLY_PREFIX_LEN, ANSWER_ID_CHARS), id))
         return false;
-    if (tail.len == 0 || import_sealed_token(subject).len > 0)
+    if (tail.len == 0 || mqtt_hooks.delivery.sealed_token(subject).len > 0)
         return true;
     *id += ANSWER_MEASURED;
     return subject.len == REPLY_MEASURED_LEN && tail.ptr[0] == '.' &&
@@ -209,7 +208,7 @@ enum delivery_verdict import_answer(struct delivery *d, struct origin *from, str
     /* A stored message may be empty too, but a consumer's delivery does not end the responses. */
     bool last = message_size(m) == 0 && !slice_starts(m->reply, SLICE_LIT("$JS.ACK."));
     if (m->subject.len > REPLY_MEASURED_LEN && !mqtt_copy_exists(from, m))
-        import_note_unstored(d, owner, a, m->subject, last);
+        mqtt_hooks.delivery.note_response(d, owner, a, m->subject, last);
     uint32_t n = a->reply.len > 0 && may_forward_response(a, m) ? forward_response(d, from, owner, a, m) : 0;
     enum delivery_verdict verdict = DELIVERY_YES;
     if (n == 0 && from->patient)

@@ -1,14 +1,12 @@
 /* Forwards requests through service imports. */
 #include "delivery/import_private.h"
 #include "delivery/stamp.h"
-#include "delivery/import_stored.h"
 #include "account/permissions.h"
-#include "delivery/mqtt_copy.h"
-#include "delivery/mqtt_forward.h"
 #include "delivery/msg_trace.h"
 #include "delivery/receivers.h"
 
 #include "base/pull_cancel.h"
+#include "delivery/peers.h"
 #include "interest/transform.h"
 
 #include <midge/subject.h>
@@ -75,36 +73,16 @@ uint32_t import_enter(struct delivery *d, struct origin *from, struct account *t
     return n;
 }
 
-/* Returns whether the requestor's sessions get a stored copy of the response, and provides one if need be.
- * While the responder's stream has no leader, it has no marker but keeps its forwarding queue. */
-static bool response_has_copy(struct delivery *d, const struct origin *from, const struct crossing *way,
-                              const struct message *m)
-{
-    if (!mqtt_copy_exists(from, m))
-        return false;
-    struct account *responder = way->from != NULL ? way->from->account : NULL;
-    if (responder != NULL && import_sealed_token(way->before).len > 0 &&
-        (mqtt_is_followed(d, responder, way->to) || !mqtt_store_has_leader(d, responder)))
-        return true;
-    return mqtt_relay_live(d, way->to, m, SLICE_EMPTY, false);
-}
-
 static uint32_t cross_mapped(struct delivery *d, struct origin *from, const struct crossing *way,
                              slice unmapped, struct message *m)
 {
     enum mqtt_copy copy = from->mqtt_copy;
-    const bool is_stored = mqtt_stored_topic(unmapped).len > 0 && mqtt_stored_topic(way->before).len > 0,
-               has_copy = way->import != NULL && mqtt_copy_exists(from, m),
-               is_followed = way->import != NULL && (has_copy || is_stored) &&
-                             mqtt_is_followed(d, way->import->importer->account, way->to);
-    if (is_stored && is_followed)
+    if (way->import != NULL && mqtt_stored_topic(unmapped).len > 0 &&
+        mqtt_stored_topic(way->before).len > 0 &&
+        mqtt_hooks.delivery.is_followed(d, way->import->importer->account, way->to))
         return 0;
     const bool follows =
-        way->import == NULL
-            ? response_has_copy(d, from, way, m)
-            : has_copy && (is_followed || (mqtt_copy_follows_service(way->import->importer, way->share,
-                                                                     way->before, unmapped) &&
-                                           mqtt_copy_follows_mapping(way->share, unmapped, m->subject)));
+        mqtt_copy_exists(from, m) && mqtt_hooks.delivery.copy_crosses_service(d, way, unmapped, m);
     from->mqtt_copy = follows ? MQTT_COPY_STORED : MQTT_COPY_NONE;
     uint32_t n = d->trace == NULL ? import_enter(d, from, way->to, m) : import_enter_traced(d, from, way, m);
     from->mqtt_copy = copy;

@@ -1,13 +1,12 @@
 #include "delivery/import_stream.h"
 #include "delivery/stamp.h"
 
-#include "delivery/mqtt_forward.h"
 #include "account/share.h"
 #include "base/container_of.h"
 #include "base/log.h"
 #include "base/must.h"
-#include "delivery/mqtt_copy.h"
 #include "delivery/msg_trace.h"
+#include "delivery/peers.h"
 #include "delivery/receivers.h"
 #include "delivery/targets.h"
 #include "interest/transform.h"
@@ -56,8 +55,7 @@ static enum mqtt_copy mqtt_copy_after_import(struct delivery *d, const struct or
                                              const struct message *m, slice local)
 {
     bool follows = mqtt_copy_exists(from, m) &&
-                   (mqtt_is_followed(d, im->exporter, importer) ||
-                    mqtt_copy_follows_stream(account_share(importer), im->exporter, m->subject, local));
+                   mqtt_hooks.delivery.copy_crosses_stream(d, importer, im, m->subject, local);
     return follows ? MQTT_COPY_STORED : MQTT_COPY_NONE;
 }
 
@@ -66,7 +64,7 @@ static bool is_forwarded(struct delivery *d, const struct account *importer, con
                          const struct message *m, slice local)
 {
     return mqtt_stored_topic(local).len > 0 && mqtt_stored_topic(m->subject).len > 0 &&
-           mqtt_is_followed(d, im->exporter, importer);
+           mqtt_hooks.delivery.is_followed(d, im->exporter, importer);
 }
 
 /* The exporter can name any account in a dead letter. */
@@ -177,7 +175,7 @@ static bool forward_to_leaf_traced(struct delivery *d, struct origin *from, cons
         return true;
     if (!follow)
         msg_trace_pause(d);
-    bool sent = mqtt_copy_send(d, from, p->importer, to, there);
+    bool sent = peers_send(d, from, p->importer, to, there);
     msg_trace_resume(d, t);
     return sent;
 }
@@ -195,7 +193,7 @@ static bool send_to_leaf(struct delivery *d, struct origin *from, const struct d
     struct passed_imports passed = {.exporter = p->import->exporter, .subject = m->subject},
                           *outer = d->passed;
     d->passed = &passed; /* cppcheck-suppress autoVariables; until the end of this call */
-    bool sent = d->trace == NULL ? mqtt_copy_send(d, &crossed, p->importer, &frame, there)
+    bool sent = d->trace == NULL ? peers_send(d, &crossed, p->importer, &frame, there)
                                  : forward_to_leaf_traced(d, &crossed, p, &frame, there);
     d->passed = outer;
     from->stall = crossed.stall;

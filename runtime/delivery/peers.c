@@ -2,7 +2,6 @@
 
 #include "base/must.h"
 #include "delivery/mapped_reply.h"
-#include "delivery/mqtt_copy.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -221,7 +220,7 @@ uint32_t peer_list_send(struct peer_list *p, struct delivery *d, struct origin *
         for (uint32_t at = e->first; at != NONE; at = p->chosen[at].next)
             p->names[n++] = p->chosen[at].group;
         const struct delivery_frame to = {e->peer, e->plain, p->names, n};
-        taken += mqtt_copy_send(d, from, a, &to, m);
+        taken += peers_send(d, from, a, &to, m);
         p->table[e->place] = 0;
     }
     p->count = p->chosen_count = 0;

@@ -8,6 +8,7 @@
 #define DELIVERY_PEERS_H
 
 #include "delivery/delivery.h"
+#include "mqtt/hooks.h"
 
 /* Returns whether a message on `subject` from the origin `from` may be forwarded to `to`. */
 bool peers_may_forward(const struct origin *from, const struct delivery_peer *to, slice subject);
@@ -65,6 +66,29 @@ static inline bool peers_is_tried_mark(slice group)
 /* Returns whether a message that came by a route may be requeued on this one. `members_here`: this server has
  * members of the group, which have refused the message. */
 bool peers_may_requeue(const struct origin *from, const struct delivery_peer *to, bool members_here);
+
+/* Returns whether MQTT's sessions also get the message from their store. */
+static inline bool mqtt_copy_exists(const struct origin *from, const struct message *m)
+{
+    return mqtt_copy_is_announced(m->hdr) &&
+           (from->mqtt_copy == MQTT_COPY_STORED ||
+            (from->mqtt_copy == MQTT_COPY_DEFAULT && from->from >= FROM_ROUTE));
+}
+
+/* Returns whether a message between servers needs MQTT's hooks, whatever its subject is. */
+static inline bool mqtt_tracks_message(const struct origin *from, const struct message *m)
+{
+    return mqtt_copy_is_announced(m->hdr) || from->capture != NULL;
+}
+
+/* Calls the peer's `send`. Returns false if the peer did not accept the frame. */
+static inline bool peers_send(struct delivery *d, struct origin *from, struct account *a,
+                              const struct delivery_frame *to, struct message *m)
+{
+    if (mqtt_tracks_message(from, m))
+        return mqtt_hooks.delivery.send(d, from, a, to, m);
+    return d->ops[to->peer->kind]->send(d, from, a, to, m);
+}
 
 /* The connections collected for one message. A list belongs to one loop and is reused for the next
  * message. */

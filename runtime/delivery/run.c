@@ -2,10 +2,10 @@
 
 #include "account/share.h"
 #include "delivery/internal_sub.h"
-#include "delivery/mqtt_copy.h"
 #include "delivery/msg_trace_request.h"
 #include "delivery/peers.h"
 #include "delivery/stray_inbox.h"
+#include "mqtt/hooks.h"
 
 #include <assert.h>
 #include <string.h>

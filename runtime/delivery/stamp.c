@@ -3,9 +3,9 @@
 #include "base/letter_case.h"
 #include "base/must.h"
 #include "delivery/api_guard.h"
-#include "delivery/mqtt_forward.h"
 #include "account/reply_prefix.h"
 #include "interest/subject_set.h"
+#include "mqtt/hooks.h"
 
 #include <midge/headers.h>
 #include <midge/subject.h>

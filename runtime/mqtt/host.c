@@ -1,6 +1,6 @@
 #include "base/container_of.h"
 #include "base/must.h"
-#include "delivery/mqtt_forward.h"
+#include "mqtt/delivery/forward.h"
 #include "mqtt/core/clock.h"
 #include "mqtt/upkeep/reaper.h"
 #include "mqtt/publish/relay.h"

@@ -29,7 +29,7 @@ struct mqtt_captor {
 
 /* The settings of the mqtt block, apart from its listener. The strings must live as long as the host. */
 struct mqtt_settings {
-    slice site; /* The name of the site (delivery/mqtt_forward.h) that stamps retained values, or empty. */
+    slice site; /* The name of the site (mqtt/delivery/forward.h) that stamps retained values, or empty. */
     bool may_extend_hub; /* This server may share $MQTT_rmsgs with a hub, which knows no site. */
     bool
         only_relays; /* The server has no MQTT listener, and its host only stores copies (publish/relay.h). */
@@ -47,7 +47,7 @@ struct mqtt_settings {
     bool is_clustered;
     size_t hubs;             /* The number of leaf connections that this server dials. */
     bool is_hub;             /* This server accepts leaf connections. */
-    bool is_edge;            /* delivery/mqtt_edge.h */
+    bool is_edge;            /* mqtt/delivery/edge.h */
     int64_t replicas;        /* The number of replicas of the MQTT streams. */
     bool replicas_are_given; /* `replicas` is configured, so a stream with another count is logged */
     /* Unless `replicas_are_given`, a stream that cannot have `replicas` gets fewer, down to this number. */
@@ -117,7 +117,7 @@ void mqtt_accept_websocket(struct mqtt_host *h, struct websocket_upgrade *d,
 /* [any] Returns how often a member of a shared subscription could not be sent one of its messages. */
 uint64_t mqtt_host_declined(const struct mqtt_host *h);
 
-/* [any] Returns the operations for DELIVERY_MQTT, which add `send` (delivery/mqtt_edge.h) to those below.
+/* [any] Returns the operations for DELIVERY_MQTT, which add `send` (mqtt/delivery/edge.h) to those below.
  * They live as long as the host. */
 const struct delivery_ops *mqtt_host_relay_ops(const struct mqtt_host *h);
 

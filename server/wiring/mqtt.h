@@ -9,9 +9,9 @@
 struct js_node;
 struct mqtt_server;
 
-/* Returns whether the options describe an edge server (delivery/mqtt_edge.h). */
+/* Returns whether the options describe an edge server (mqtt/delivery/edge.h). */
 bool mqtt_is_edge(const struct options *o);
-/* Returns whether these options make the server a site (delivery/mqtt_forward.h). */
+/* Returns whether these options make the server a site (mqtt/delivery/forward.h). */
 bool mqtt_is_site(const struct options *o);
 /* Returns whether they make its cluster a site for the hubs that this server dials. */
 bool mqtt_is_cluster_site(const struct options *o);

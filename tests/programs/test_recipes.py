@@ -87,13 +87,10 @@ def check_endpoints(scenarios):
 def check_stream_kinds():
     """The rules are in "Kinds and traits" of docs/internals/jetstream.md."""
     jetstream = ROOT / "runtime/jetstream"
-    mqtt_files = r"stream/mqtt|node/hosted/(hosted_mqtt|hosted_capture|hosted_forward|forward_|hosted_stream\.h)"
     rules = [  # the directories, what their files may not have, the files that may, and what to use instead
         ("", r"""(?:starts|eq|eq_str|cmp)\([^;\n]*(?:"\$MQTT_\w*"|"KV_"|"OBJ_"|QUEUES_STREAM)\)"""
          r"""|name(?:\.ptr)?\[0\] [!=]= '\$'""",
          r"config/stream_traits\.c", "config/stream_traits.h"),
-        ("stream|node", r'#include "(?:delivery/mqtt_|jetstream/mqtt_queues/)|"[^"\n]*(?:Nmqtt-|\$MQTT\.)', mqtt_files,
-         "stream/mqtt.h or node/hosted/hosted_mqtt.h"),
         ("stream", r'#include "tier/', r"stream/tiering\.c", "stream/tiering.h"),
         ("node", r'#include "tier/(?!service\.h|intake\.h)', "$", "stream/tiering.h"),
     ]

@@ -88,7 +88,6 @@ static void end(struct link *l)
     if (l->dial != NULL)
         ((struct leaf_dial *)l->dial)->leaf = NULL;
     leaf_record_closed(f);
-    leaf_mqtt_warn_of_loss(f);
     leaf_drop_interest(f);
     if (rate_gate_is_holding(f->principal.rate))
         link_log(l, LOG_WRN, "The input that waited for the rate limit is discarded");

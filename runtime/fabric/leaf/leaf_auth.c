@@ -104,7 +104,7 @@ static void store_jwt_details(struct leaf *f, const struct leaf_check *c)
  * because it then has to send its MQTT messages directly. */
 static void apply_changed_permissions(struct leaf *f, const struct leaf_rules *before)
 {
-    const bool loses_queues = f->peer_follows && leaf_rules_bar_mqtt_queues(leaf_rules_of(f)) &&
+    const bool loses_queues = f->mqtt.peer_follows && leaf_rules_bar_mqtt_queues(leaf_rules_of(f)) &&
                               !leaf_rules_bar_mqtt_queues(before);
     if (loses_queues || !leaf_rules_cover(before, leaf_rules_of(f))) {
         link_log(&f->link, LOG_INF,

@@ -1,16 +1,12 @@
 /* Tells the hub whose JetStream a server extends from its other hubs, for MQTT's forwarding queues.
  *
  * A connection to that hub is an *extension*: both ends have the same $MQTT_msgs, whose leader may run on
- * either side. So it carries the markers (delivery/mqtt_forward.h) and the bridges (delivery/mqtt_bridge.h).
+ * either side. So it carries the markers (mqtt/delivery/forward.h) and the bridges (mqtt/delivery/bridge.h).
  * The dialling server decides this for the connection's lifetime, and says so in its CONNECT. If it later
  * learns better, it dials again. */
 #include "fabric/leaf/leaf_private.h"
 
-#include "base/duration.h"
-
 #include <stdio.h>
-
-/* ---- the dialling server ---- */
 
 bool leaf_may_extend(const struct leaf_nodes *n)
 {
@@ -81,42 +77,4 @@ void leaf_extension_note_interest(const struct leaf *f, slice subject)
     if (f->link.dial != NULL && slice_starts(subject, SLICE_LIT("$SYS.REQ.SERVER.")) &&
         atomic_load(&f->principal.account->system))
         redial_misjudged(leaf_nodes_of(f));
-}
-
-/* ---- both ends ---- */
-
-/* The markers of accounts cross every connection within a domain. */
-bool leaf_extension_is_needed_for(slice subject)
-{
-    return slice_starts(subject, SLICE_LIT(MQTT_BRIDGES)) ||
-           mqtt_bridge_of(subject, MQTT_BRIDGE_OUT).len > 0 ||
-           (slice_starts(subject, SLICE_LIT(MQTT_FORWARDED)) &&
-            !slice_starts(subject, SLICE_LIT(MQTT_FORWARDED "a")));
-}
-
-static bool may_share_sessions(const struct leaf *f)
-{
-    return !leaf_withholds_mqtt_state(f, delivery_on(f->link.params->delivery, f->link.conn.loop),
-                                      SLICE_LIT(MQTT_HELLO), SLICE_EMPTY);
-}
-
-/* A user who may not call the API needs the system account's connection, which may come second. The peer
- * repeats its interest only on a new connection. */
-static void await_system_link(void *leaf)
-{
-    struct leaf *f = leaf;
-    struct net_loop *l = f->link.conn.loop;
-    if (may_share_sessions(f))
-        link_close(&f->link, "Client Closed");
-    else
-        net_arm(l, &f->hub_timer, l->now + NS_PER_SECOND, await_system_link, f);
-}
-
-bool leaf_extension_refuses(struct leaf *f, slice subject)
-{
-    if (!leaf_extension_is_needed_for(subject) || (f->is_extension && may_share_sessions(f)))
-        return false;
-    if (f->is_extension)
-        await_system_link(f);
-    return true;
 }

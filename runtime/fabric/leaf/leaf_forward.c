@@ -4,8 +4,6 @@
 #include "account/mapping.h"
 #include "account/reply_prefix.h"
 #include "delivery/api_guard.h"
-#include "delivery/mqtt_copy.h"
-#include "delivery/mqtt_edge.h"
 #include "delivery/peers.h"
 #include "delivery/targets.h"
 #include "delivery/withheld.h"
@@ -16,11 +14,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static bool is_mqtt_delivery(const struct message *m)
-{
-    return slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) && m->shown.len > 0;
-}
-
 /* Returns whether only the permission lists apply to the subject, so that it may be part of a run. Every
  * subject with special rules begins with $ or _: MQTT's, JetStream's, and the prefixes of replies. */
 static bool is_ordinary(slice subject)
@@ -29,24 +22,6 @@ static bool is_ordinary(slice subject)
 }
 
 /* ---- to the peer ---- */
-
-/* Returns whether the peer has subscribed to exactly this subject, as the owner of a consumer does, or is the
- * bridge to that owner. */
-static bool has_literal_subscription(struct delivery *d, struct leaf *f, struct account *a, slice subject)
-{
-    bool found = false;
-    if (d->depth + 1 == DELIVERY_DEPTH_MAX)
-        return false;
-    d->depth++; /* the match of the message itself is still in use */
-    const struct sublist_result *r = delivery_match(d, a, subject);
-    for (uint32_t i = 0; !found && i < r->plain_count; i++)
-        found = leaf_of_sub(r->plain[i]) == f &&
-                (slice_eq(sub_subject(r->plain[i]), subject) ||
-                 mqtt_bridge_of(sub_subject(r->plain[i]), MQTT_BRIDGE_IN).len > 0 ||
-                 mqtt_bridge_of(sub_subject(r->plain[i]), MQTT_BRIDGE_OUT).len > 0);
-    d->depth--;
-    return found;
-}
 
 static bool has_one_inbox(const struct leaf *f, struct sub *const *subs, uint32_t count)
 {
@@ -64,21 +39,16 @@ static bool is_kept_from_inbox(struct delivery *d, struct leaf *f, struct accoun
         !slice_starts(reply_prefix_strip(subject), SLICE_LIT("_INBOX")) ||
         (leaf_hardening(f)->ignore_reads && !permissions_have_grants(leaf_rules_user(leaf_rules_of(f)))))
         return false;
-    if (d->depth + 1 == DELIVERY_DEPTH_MAX)
-        return true;
-    d->depth++; /* the match of the message itself is still in use */
-    const struct sublist_result *r = delivery_match(d, a, subject);
+    const struct sublist_result *r = delivery_match_inside(d, a, subject);
     bool found = has_one_inbox(f, r->plain, r->plain_count);
     for (uint32_t i = 0; !found && i < r->group_count; i++)
         found = has_one_inbox(f, r->groups[i].members, r->groups[i].count);
-    d->depth--;
     return !found;
 }
 
-/* Returns whether the peer may receive the message, and counts it as withheld otherwise. All groups of the
- * frame have passed `accepts`, so only the first is checked. */
-static bool peer_may_receive(struct delivery *d, struct account *a, const struct delivery_frame *to,
-                             const struct message *m)
+/* All groups of the frame have passed `accepts`, so only the first is checked. */
+bool leaf_peer_may_receive(struct delivery *d, struct account *a, const struct delivery_frame *to,
+                           const struct message *m)
 {
     struct leaf *f = leaf_of(link_of_peer(to->peer));
     slice topic = leaf_rules_topic(m);
@@ -91,8 +61,8 @@ static bool peer_may_receive(struct delivery *d, struct account *a, const struct
     return allowed && !leaf_withholds_delivery(f, d, a, m);
 }
 
-static bool send_frame(struct delivery *d, struct origin *from, struct account *a,
-                       const struct delivery_frame *to, struct message *whole)
+bool leaf_send_frame(struct delivery *d, struct origin *from, struct account *a,
+                     const struct delivery_frame *to, struct message *whole)
 {
     struct leaf *f = leaf_of(link_of_peer(to->peer));
     message_share(whole);
@@ -121,68 +91,16 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
     return sent;
 }
 
-/* Lets the peer's MQTT reader go on after a delivery that it cannot get. The Go server knows no placeholders
- * and counts no gaps, so its delivery is acknowledged here. */
-static bool skip_delivery(struct delivery *d, struct origin *from, struct account *a,
-                          const struct delivery_frame *to, const struct message *m)
-{
-    struct leaf *f = leaf_of(link_of_peer(to->peer));
-    struct placeholder room;
-    struct message *placeholder = placeholder_make(&room, m);
-    if (!has_literal_subscription(d, f, a, m->subject) || !peer_may_receive(d, a, to, placeholder))
-        return false;
-    if (f->link.header_allowance > 0) /* The peer is midge. */
-        return send_frame(d, from, a, to, placeholder);
-    /* Another leaf node has chosen the reply subject, and may not be allowed to publish to it. */
-    if (from->from == FROM_LEAF)
-        return false;
-    struct message ack = {.subject = m->reply};
-    message_sizes(&ack, &room.sizes);
-    delivery_publish_inside(d, &(struct origin){.from = FROM_INTERNAL}, a, &ack);
-    return true;
-}
-
-/* A message that MQTT has requested by STREAM.MSG.GET grows by a third in base64. Returns the size of the
- * parts in which the peer gets such a reply, or 0 if it gets the message whole. */
-static size_t part_size(const struct leaf *f, const struct message *m)
-{
-    int32_t peer = leaf_peer_max_payload(f);
-    bool splits = peer > 1 && m->data.len > (size_t)peer && m->hdr.len == 0 && f->link.header_allowance > 0 &&
-                  codec_subject_matches(SLICE_LIT("$MQTT.JSA.*.ML.*"), m->subject);
-    return splits ? (size_t)peer / 2 : 0;
-}
-
-static bool send_parts(struct delivery *d, struct origin *from, struct account *a,
-                       const struct delivery_frame *to, const struct message *m, size_t size)
-{
-    bool sent = true;
-    for (slice rest = m->data; sent && rest.len > 0; rest = slice_from(rest, size)) {
-        char hdr[64];
-        struct message_sizes sizes;
-        snprintf(hdr, sizeof hdr, MQTT_PART_HEAD "%08zx%08zx\r\n\r\n", m->data.len - rest.len, m->data.len);
-        struct message part = {.subject = m->subject, .hdr = slice_str(hdr), .data = slice_first(rest, size)};
-        message_sizes(&part, &sizes);
-        sent = send_frame(d, from, a, to, &part);
-        body_drop(part.body);
-    }
-    return sent;
-}
-
 static bool send_checked(struct delivery *d, struct origin *from, struct account *a,
                          const struct delivery_frame *to, struct message *m)
 {
-    struct leaf *f = leaf_of(link_of_peer(to->peer));
-    struct message unwrapped;
-    if (leaf_mqtt_stops(f, d, from, m))
+    if (mqtt_owns_subject(m->subject))
+        return mqtt_hooks.leaf.send(d, from, a, to, m);
+    if (!leaf_peer_may_receive(d, a, to, m))
         return false;
-    bool allowed = peer_may_receive(d, a, to, leaf_mqtt_unwrap(m, &unwrapped));
-    if (allowed && part_size(f, m) > 0)
-        return send_parts(d, from, a, to, m, part_size(f, m));
-    if (is_mqtt_delivery(m) && !(allowed && leaf_peer_takes_size(f, m)))
-        return skip_delivery(d, from, a, to, m);
     struct leaf_error room;
-    struct message *error = allowed ? leaf_error_for_reply(f, m, &room) : NULL;
-    return allowed && send_frame(d, from, a, to, error != NULL ? error : m);
+    struct message *error = leaf_error_for_reply(leaf_of(link_of_peer(to->peer)), m, &room);
+    return leaf_send_frame(d, from, a, to, error != NULL ? error : m);
 }
 
 /* A midge server takes a stamp beyond its max_payload, as one of the headers that servers add. */
@@ -360,9 +278,9 @@ static void publish_screened(struct leaf *f, struct delivery *d, struct origin *
                                          leaf_hardening(f)->ignore_targets, false};
     uint32_t takers;
     slice reply = m->reply;
-    if (leaf_bridge_take(f, d, m))
+    char *relayed = NULL;
+    if (mqtt_owns_subject(m->subject) && mqtt_hooks.leaf.divert(f, d, from, sent, m, &relayed))
         return;
-    char *relayed = mqtt_relay_offer(d, from, f->principal.account, sent, m);
     if (relayed != NULL)
         m->reply = slice_str(relayed);
     if (!delivery_screens(d, m->subject) || !d->host->screen(d, from, f->principal.account, m, &p, &takers))
@@ -384,7 +302,7 @@ static void publish(struct leaf *f, struct delivery *d, struct origin *from, sli
     free(room.hdr.ptr);
 }
 
-static bool refers_targets(const struct origin *from)
+bool leaf_refers_targets(const struct origin *from)
 {
     const size_t at = frame_via(from).len > 0;
     return at < from->group_count && slice_starts(from->groups[at], SLICE_LIT(PEERS_REFERRED));
@@ -410,7 +328,7 @@ static void publish_referred(struct leaf *f, struct delivery *d, struct origin *
 }
 
 /* The peer does not know the max_payload of its account or user here, so its stamp does not count. */
-static bool takes_size(const struct leaf *f, struct message *m)
+bool leaf_takes_message(const struct leaf *f, struct message *m)
 {
     if (leaf_size_fits(f, message_size(m), m->hdr.len))
         return true;
@@ -420,18 +338,6 @@ static bool takes_size(const struct leaf *f, struct message *m)
                           leaf_size_fits(f, message_size(plain), plain->hdr.len);
     stamp_release(&room);
     return is_stamp || leaf_takes_size(f, message_size(m), m->hdr.len);
-}
-
-/* Returns whether the peer's message passes. It may have become a placeholder in `room`. */
-static bool admit(struct leaf *f, struct message *m, struct placeholder *room)
-{
-    struct message unwrapped;
-    if (takes_size(f, m) && leaf_may_send(f, leaf_mqtt_unwrap(m, &unwrapped)))
-        return true;
-    if (!is_mqtt_delivery(m) || f->link.conn.closing)
-        return false;
-    *m = *placeholder_make(room, m);
-    return leaf_may_send(f, m);
 }
 
 static struct origin origin_of(struct link *l)
@@ -464,27 +370,18 @@ bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool k
                                account_mappings_kind(share->mappings, m->subject) == MAPPING_KEEPS)));
 }
 
-/* An MQTT publisher waits for the stream of the subject that it knows, which a mapped message never reaches.
- */
-static void end_capture(struct delivery *d, const struct leaf *f, struct origin *from, struct message *m)
+void leaf_publish(struct leaf *f, struct delivery *d, struct origin *from, slice sent, struct message *m)
 {
-    struct message done = {.subject = from->capture->reply};
-    struct message_sizes sizes;
-    message_sizes(&done, &sizes);
-    delivery_publish_inside(d, &(struct origin){.from = FROM_INTERNAL}, f->principal.account, &done);
-    if (from->capture->is_repeat)
-        m->subject = SLICE_EMPTY;
-    from->capture = NULL;
+    (leaf_refers_targets(from) ? publish_referred : publish)(f, d, from, sent, m);
 }
 
 static void publish_admitted(struct leaf *f, struct delivery *d, struct origin *from, slice sent,
                              struct message *m, bool lacks_copy)
 {
-    if (lacks_copy && (refers_targets(from) || !leaf_mqtt_copy_mapped(f, d, from, m)))
-        from->mqtt_copy = MQTT_COPY_NONE;
-    struct mqtt_held_ack held;
-    if (leaf_mqtt_copy_stored(f, d, sent, m, &held))
-        (refers_targets(from) ? publish_referred : publish)(f, d, from, sent, m);
+    if (lacks_copy || mqtt_copy_is_announced(m->hdr))
+        mqtt_hooks.leaf.publish(f, d, from, sent, m, lacks_copy);
+    else
+        leaf_publish(f, d, from, sent, m);
 }
 
 static void publish_stamped(struct leaf *f, struct delivery *d, struct origin *from, slice sent,
@@ -513,12 +410,14 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
         return;
     frame_read(&m, &from, in, payload, body);
     m.message.number = l->peer.spoke ? peers_take_number(&from) : 0;
-    if (!admit(f, &m.message, &room) || leaf_mqtt_take(f, d, &from, &m.message)) {
+    const bool is_admitted = mqtt_owns_subject(m.message.subject)
+                                 ? mqtt_hooks.leaf.admit(f, d, &from, &m.message, &room)
+                                 : leaf_takes_message(f, &m.message) && leaf_may_send(f, &m.message);
+    if (!is_admitted) {
         frame_read_free(&m, &from);
         return;
     }
     leaf_note_received(f, &m.message);
-    leaf_mqtt_note(f, &m.message);
     slice via = frame_via(&from);
     from.requeued = (via.len > 0 && l->peer.spoke && is_from_own_cluster(f, via)) ||
                     leaf_repeats_stream_import(f, &from, m.message.subject);
@@ -533,11 +432,8 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     if (traced_begin(&t, l, d, f->principal.account, &m.message)) {
         slice before = m.message.subject;
         delivery_map(d, f->principal.account, &m.message);
-        const bool lacks_copy = mqtt_copy_exists(&from, &m.message) &&
-                                !mqtt_copy_follows_mapping(m.message.share, before, m.message.subject) &&
-                                !leaf_mqtt_is_followed(f, d);
-        if (from.capture != NULL && !slice_eq(before, m.message.subject))
-            end_capture(d, f, &from, &m.message);
+        const bool lacks_copy = mqtt_tracks_message(&from, &m.message) &&
+                                mqtt_hooks.leaf.note_mapping(f, d, &from, before, &m.message);
         from.choice = leaf_choice_of(f, &from, before);
         from.mapped = !(l->peer.spoke && leaf_names_real_group(&from)) && !from.requeued &&
                       !slice_eq(before, m.message.subject);

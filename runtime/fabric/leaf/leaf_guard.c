@@ -76,15 +76,13 @@ bool leaf_has_system_link(const struct leaf *f, struct delivery *d)
     struct account *system = accounts_system(accounts_now(f->link.params->accounts));
     char text[sizeof "$SYS.REQ.SERVER..VARZ" + sizeof f->server_id];
     bool found = false;
-    if (system == NULL || f->server_id[0] == '\0' || d->depth + 1 >= DELIVERY_DEPTH_MAX)
+    if (system == NULL || f->server_id[0] == '\0')
         return false;
     snprintf(text, sizeof text, "$SYS.REQ.SERVER.%s.VARZ", f->server_id);
     const slice subject = slice_str(text), own_prefix = slice_first(subject, subject.len - strlen("VARZ"));
-    d->depth++; /* The match of the message itself may be in use. */
-    const struct sublist_result *r = delivery_match(d, system, subject);
+    const struct sublist_result *r = delivery_match_inside(d, system, subject);
     for (uint32_t i = 0; !found && i < r->plain_count; i++)
         found = leaf_is_origin_of(r->plain[i]) && slice_starts(sub_subject(r->plain[i]), own_prefix);
-    d->depth--;
     return found;
 }
 
@@ -99,7 +97,7 @@ static bool extends_jetstream(const struct leaf *f, struct delivery *d)
 bool leaf_shares_jetstream(struct delivery *d, const struct delivery_peer *to)
 {
     const struct leaf *f = leaf_of(link_of_peer(to));
-    return extends_jetstream(f, d) && !leaf_mqtt_has_cluster_site(f);
+    return extends_jetstream(f, d) && !mqtt_hooks.leaf.has_cluster_site(f);
 }
 
 static bool hides_mqtt_state(const struct leaf *f, struct delivery *d, slice subject, slice topic,

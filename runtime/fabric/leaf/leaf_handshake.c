@@ -89,7 +89,7 @@ static void send_info(struct leaf *f, bool answer)
     leaf_write_info(&out, &info);
     if (answer && f->link.header_allowance > 0) {
         leaf_put_max_payload(f, &out);
-        leaf_mqtt_put_site(f, &out);
+        mqtt_hooks.leaf.put_site(f, &out);
     }
     free(urls);
     link_send_lines(&f->link, &out, &f->link.conn.loop->touched);
@@ -143,7 +143,7 @@ static void send_connect(struct leaf *f)
     codec_leaf_connect_write(&out, &c);
     if (f->peer_is_midge) {
         leaf_put_max_payload(f, &out);
-        leaf_mqtt_put_site(f, &out);
+        mqtt_hooks.leaf.put_site(f, &out);
     }
     link_send_lines(&f->link, &out, &f->link.conn.loop->touched);
     f->sent_connect = true;
@@ -304,7 +304,7 @@ void leaf_on_connect(struct link *l, slice json)
         leaf_readvertise(f);
     } else if (!l->received_connect) {
         leaf_take_max_payload(f, json);
-        leaf_mqtt_take_site(f, json);
+        mqtt_hooks.leaf.take_site(f, json);
         leaf_authenticate(f, check);
         return;
     }
@@ -492,7 +492,7 @@ void leaf_on_info(struct link *l, slice json)
     struct codec_json_error error;
     if (leaf_of(l)->peer_is_midge && leaf_of(l)->at == NULL) {
         leaf_take_max_payload(leaf_of(l), json);
-        leaf_mqtt_take_site(leaf_of(l), json);
+        mqtt_hooks.leaf.take_site(leaf_of(l), json);
     }
     if (!codec_info_read(&info, json, &arena, &error))
         link_close(l, "Protocol Violation");

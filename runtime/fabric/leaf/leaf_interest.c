@@ -399,16 +399,14 @@ static void advertise_difference(struct leaf_account *a, struct leaf *f, struct 
     uint64_t now = local;
     if (local == 0 || queue.len > 0)
         now += tally != NULL ? tallied_for(tally, f) : count_for(a, f, subject, queue);
-    if (now == 0 && queue.len == 0)
-        now = leaf_bridge_advertises(f, subject);
-    if (now > 0 && !f->is_extension && leaf_extension_is_needed_for(subject))
-        now = 0;
+    if (mqtt_owns_subject(subject))
+        now = mqtt_hooks.leaf.interest_to_peer(f, subject, queue, now);
     if (now > 0 && !leaf_rules_may_advertise(leaf_rules_of(f), subject, queue) &&
         (f->link.peer.spoke || !is_api(a, f, subject, queue, local) ||
          leaf_rules_peer_refuses(leaf_rules_of(f), subject, queue)))
         now = 0;
     if (queue.len == 0 && now > 0)
-        now = !leaf_mqtt_hides(f, subject);
+        now = 1;
     if (queue.len == 0 && leaf_choice_applies(f, subject)) {
         /* This comes first, so that the hub sends no message without choosing a server for it. */
         advertise(f, t, subject, slice_str(f->choice_group), now > 0 && is_imported(a, subject, queue));
@@ -747,7 +745,9 @@ void leaf_on_interest(struct link *l, const struct codec_fabric_interest *in, bo
             net_conn_send(&l->conn, SLICE_LIT("-ERR 'Invalid Subscription'\r\n"));
         return;
     }
-    if (gained && (is_refused(f, in->subject, in->queue) || leaf_extension_refuses(f, in->subject)))
+    const bool is_mqtt = mqtt_owns_subject(in->subject);
+    if (gained && (is_refused(f, in->subject, in->queue) ||
+                   (is_mqtt && mqtt_hooks.leaf.refuses_interest(f, in->subject))))
         return;
     if (gained && slice_eq_str(in->subject, f->at->leafs->loop_subject)) {
         refuse_loop(f);
@@ -763,7 +763,7 @@ void leaf_on_interest(struct link *l, const struct codec_fabric_interest *in, bo
     else if (ok && gained && (known != NULL ? in->queue.len > 0 : leaf_has_room_for_sub(f)))
         ok = add_interest(f, in, key, known);
     interest_key_free(&made);
-    if (!ok || (in->queue.len == 0 && !leaf_bridge_note_interest(f, in->subject, gained)))
+    if (!ok || (is_mqtt && in->queue.len == 0 && !mqtt_hooks.leaf.note_interest(f, in->subject, gained)))
         link_no_memory_here(l);
     else if (gained)
         leaf_extension_note_interest(f, in->subject);
@@ -787,7 +787,7 @@ void leaf_drop_interest(struct leaf *f)
         pthread_mutex_unlock(&a->lock);
     }
     size_t at = 0;
-    leaf_bridge_withdraw(f);
+    mqtt_hooks.leaf.close(f);
     shadows_clear(&f->shadows, SIZE_MAX, r);
     for (struct sub *sub; (sub = sid_map_next(&f->subs, &at)) != NULL;)
         sublist_remove(f->principal.account->sublist, r, sub);

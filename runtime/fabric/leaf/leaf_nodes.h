@@ -100,8 +100,8 @@ struct leaf_options {
     /* Keeps the system account from extending the peer's JetStream. It is set if this server has no
      * JetStream, and nothing indicates that its cluster has. */
     bool no_extension;
-    bool mqtt_edge;         /* This is an MQTT edge server (delivery/mqtt_edge.h). */
-    bool mqtt_site;         /* This is an MQTT site (delivery/mqtt_forward.h). */
+    bool mqtt_edge;         /* This is an MQTT edge server (mqtt/delivery/edge.h). */
+    bool mqtt_site;         /* This is an MQTT site (mqtt/delivery/forward.h). */
     bool serves_mqtt;       /* This server has an MQTT listener. */
     slice mqtt_domain;      /* The js_domain of the mqtt block, or empty. */
     bool mqtt_cluster_site; /* This server's cluster is such a site for the hubs that it dials. */

@@ -150,7 +150,7 @@ bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct 
     free(items);
     if (rules == NULL)
         return false;
-    leaf_mqtt_set_domain(f, domain);
+    mqtt_hooks.leaf.set_domain(f, domain);
     if (leaf_rules_of(f) == NULL)
         log_js_domains(f, domain, extended);
     leaf_rules_retire(atomic_exchange(&f->rules, rules), &f->link.conn.loop->reader);

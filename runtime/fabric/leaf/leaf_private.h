@@ -17,8 +17,6 @@
  *     leaf_imports.c      imports that both ends have
  *     leaf_forward.c      messages
  *     leaf_alias.c        the hub's account name in Nats-Request-Info
- *     leaf_mqtt.c         the MQTT messages that an edge receives
- *     leaf_bridge.c       MQTT's forwarding queues for a leader on another server of the cluster
  *     leaf_extension.c    which connections lead to the hub whose JetStream this server extends
  *     leaf_rules.c        decides which messages and interest may cross
  *     leaf_open_replies.c       the reply subjects that crossing messages have opened
@@ -34,26 +32,37 @@
 #include "base/container_of.h"
 #include "base/duration.h"
 #include "delivery/import_stream.h"
-#include "delivery/mqtt_bridge.h"
 #include "fabric/leaf/leaf_auth_private.h"
 #include "fabric/leaf/leaf_open_replies_private.h"
 #include "fabric/leaf/leaf_hooks.h"
 #include "fabric/leaf/leaf_rules_private.h"
 #include "identity/nkey.h"
+#include "mqtt/hooks.h"
 #include "net/http_head.h"
 #include <midge/leaf.h>
 #include <midge/nkeys.h>
 
 #define LEAF_DUPLICATE "Duplicate Remote LeafNode Connection"
 
-/* A connection as a bridge (leaf_bridge.c). Other loops may read the names once `state` is not NONE. */
-enum leaf_bridge_state { LEAF_BRIDGE_NONE, LEAF_BRIDGE_OPEN, LEAF_BRIDGE_USED };
-struct leaf_bridge {
-    struct delivery_service service;
-    struct sub *subs[2]; /* The offer and the `_out` subjects, while the bridge is offered. */
-    _Atomic enum leaf_bridge_state state;
-    char name[MQTT_BRIDGE_NAME];
-    char own[MQTT_NAME_HASH]; /* The hash by which the hub knows this side. */
+/* MQTT's state in a connection, which its hooks keep. */
+struct mqtt_leaf {
+    /* The connection as a bridge (mqtt/leaf/bridge.c). Other loops may read the names once `state` is not
+     * NONE. */
+    struct leaf_bridge {
+        struct delivery_service service;
+        struct sub *subs[2]; /* The offer and the `_out` subjects, while the bridge is offered. */
+        _Atomic enum leaf_bridge_state { LEAF_BRIDGE_NONE, LEAF_BRIDGE_OPEN, LEAF_BRIDGE_USED } state;
+        char name[MQTT_BRIDGE_NAME];
+        char own[MQTT_NAME_HASH]; /* The hash by which the hub knows this side. */
+    } bridge;
+    /* The hash of the peer's domain, or 0 if the two sides cannot have forwarding queues for each other
+     * (mqtt/delivery/forward.h). */
+    _Atomic uint64_t neighbour;
+    _Atomic uint64_t site;    /* The hash that the peer has named as a site, or 0. */
+    atomic_bool peer_follows; /* The peer has shown on this connection that it can follow such a queue. */
+    atomic_bool peer_serves;  /* A server on the peer's side keeps its MQTT sessions in this domain. */
+    bool is_guest;            /* The peer has named this domain as that of its MQTT sessions. */
+    bool has_alias;           /* `neighbour` is the hash of the hub's name (mqtt/delivery/bridge.h). */
 };
 
 struct leaf {
@@ -101,20 +110,11 @@ struct leaf {
     int32_t told_max_payload;         /* this server's limit as the peer knows it */
     /* This server's highest max_payload since the link began. UINT32_MAX means no limit. */
     uint32_t highest_max_payload;
-    /* A server on the peer's side keeps its MQTT sessions in this domain. */
-    atomic_bool serves_mqtt;
-    /* The hash of the peer's domain, or 0 if the two sides cannot have forwarding queues for each other
-     * (delivery/mqtt_forward.h). */
-    _Atomic uint64_t mqtt_neighbour;
-    _Atomic uint64_t mqtt_site; /* The hash that the peer has named as a site, or 0. */
-    bool is_mqtt_guest;         /* The peer has named this domain as that of its MQTT sessions. */
-    atomic_bool peer_follows;   /* The peer has shown on this connection that it can follow such a queue. */
-    bool peer_is_midge;         /* The `go` field of the peer's INFO identifies it as midge. */
-    bool is_extension;          /* Both ends have the same JetStream (leaf_extension.c). */
-    bool hub_has_own_domain;    /* The dialled server has this server's domain, or neither has one. */
-    bool has_mqtt_alias;        /* `mqtt_neighbour` is the hash of the hub's name (delivery/mqtt_bridge.h). */
-    bool headers;               /* the peer supports headers */
-    atomic_bool hides_api;      /* neither this server nor the account has JetStream */
+    bool peer_is_midge;      /* The `go` field of the peer's INFO identifies it as midge. */
+    bool is_extension;       /* Both ends have the same JetStream (leaf_extension.c). */
+    bool hub_has_own_domain; /* The dialled server has this server's domain, or neither has one. */
+    bool headers;            /* the peer supports headers */
+    atomic_bool hides_api;   /* neither this server nor the account has JetStream */
     bool warned_of_replies;
     uint8_t nonce[15];
     uint8_t ws_key[24];        /* the Sec-WebSocket-Key sent to the hub */
@@ -135,7 +135,7 @@ struct leaf {
     char *jwt, *issuer;
     char *tags;                 /* The user's tags for monitoring, as a JSON array, or NULL. */
     char proxy[PROXY_KEY_TEXT]; /* the proxy through which it connected; empty: none */
-    struct leaf_bridge bridge;
+    struct mqtt_leaf mqtt;
     uint64_t interests; /* in the table of its account, under that lock */
 };
 
@@ -388,48 +388,6 @@ bool leaf_shares_jetstream(struct delivery *d, const struct delivery_peer *to);
 bool leaf_withholds_mqtt_state(const struct leaf *f, struct delivery *d, slice subject, slice topic);
 /* Returns whether the permissions keep each side from following the other's $MQTT_msgs. */
 bool leaf_bars_mqtt_queues(const struct leaf *f, struct delivery *d);
-/* leaf_mqtt.c: [any, online] Returns whether an edge server keeps this interest from its hub. */
-bool leaf_mqtt_hides(const struct leaf *f, slice subject);
-/* Stops hiding MQTT interest if the peer's message shows that a server on its side uses this domain's MQTT
- * streams. */
-void leaf_mqtt_note(struct leaf *f, const struct message *m);
-/* [any, online] Returns whether the message is one of MQTT's that must not travel further. */
-bool leaf_mqtt_stops(struct leaf *f, struct delivery *d, const struct origin *from, const struct message *m);
-/* [any] Returns the message in the form that the permissions check: `m`, or a modified clone in `room`. */
-const struct message *leaf_mqtt_unwrap(const struct message *m, struct message *room);
-/* Delivers a message with the subject prefix MQTT_SYNC only to this server's MQTT service. Returns false for
- * any other message. */
-bool leaf_mqtt_take(struct leaf *f, struct delivery *d, struct origin *from, struct message *m);
-/* Warns if sessions beyond the closing connection will miss stored messages. Call it before its interest is
- * dropped. */
-void leaf_mqtt_warn_of_loss(struct leaf *f);
-/* Adds this server's hash to the INFO or CONNECT line in `out` if it is a site, or that of the other domain
- * which has its sessions. The second function takes them from the peer's line. */
-void leaf_mqtt_put_site(const struct leaf *f, struct codec_out *out);
-void leaf_mqtt_take_site(struct leaf *f, slice json);
-/* [any, online] Returns whether the dialling side is a cluster that is a site on this connection. */
-bool leaf_mqtt_has_cluster_site(const struct leaf *f);
-/* Provides a stored copy for the peer's live message, which a mapping has taken to another subject than its
- * own stored copy. Returns whether there will be one. */
-bool leaf_mqtt_copy_mapped(const struct leaf *f, struct delivery *d, const struct origin *from,
-                           const struct message *m);
-/* Makes that copy from the stored message of a peer that keeps its sessions in this domain. `sent` is the
- * subject before the mappings. Does nothing for other messages. The PubAck then waits for the copy, so `m`
- * gets a reply subject that lies in `held`. Returns false if `m` must be dropped, for the peer to repeat it.
- */
-struct mqtt_held_ack;
-bool leaf_mqtt_copy_stored(const struct leaf *f, struct delivery *d, slice sent, struct message *m,
-                           struct mqtt_held_ack *held);
-/* Notes the domain that the peer has named. */
-void leaf_mqtt_set_domain(struct leaf *f, slice domain);
-/* Returns whether this side's $MQTT_msgs follows that of the peer's domain. */
-bool leaf_mqtt_is_followed(const struct leaf *f, struct delivery *d);
-/* [any, online] Writes the hash by which the peer knows this side's domain or site. */
-void leaf_mqtt_get_own_hash(const struct leaf *f, char hash[MQTT_NAME_HASH]);
-/* [any] Writes the hash of the peer's domain or site. Returns false if the peer is no neighbour. */
-bool leaf_mqtt_get_neighbour(const struct leaf *f, char hash[MQTT_NAME_HASH]);
-/* [any] Like that, but writes the hash under which the peer serves its queues, which is never an alias. */
-bool leaf_mqtt_get_address(const struct leaf *f, char hash[MQTT_NAME_HASH]);
 /* Advertises plain interest of this server to the peer. */
 void leaf_advertise(struct leaf *f, slice subject);
 /* Advertises plain interest that only this connection has. */
@@ -438,17 +396,6 @@ void leaf_advertise_own(struct leaf *f, slice subject);
 void leaf_note_sent(struct leaf *f, const struct message *m, int64_t now);
 /* Lets this server's hub get the replies to an authorized request of its own. */
 void leaf_note_received(struct leaf *f, const struct message *m);
-
-/* ---- leaf_bridge.c ---- */
-
-/* Offers or withdraws the bridge, if this plain interest of the peer is that of a leader which can follow.
- * Returns false on allocation failure. */
-bool leaf_bridge_note_interest(struct leaf *f, slice subject, bool gained);
-void leaf_bridge_withdraw(struct leaf *f);
-/* Publishes the peer's message for the cluster's leader. Returns false if it is not for the bridge. */
-bool leaf_bridge_take(struct leaf *f, struct delivery *d, const struct message *m);
-/* [any] Returns whether the bridge has advertised the subject, which then needs no subscription. */
-bool leaf_bridge_advertises(const struct leaf *f, slice subject);
 
 /* ---- leaf_extension.c ---- */
 
@@ -460,10 +407,6 @@ void leaf_extension_decide(struct leaf *f, slice domain);
  * system account has logged in at its hub, and the second for each new subscription of a peer. */
 void leaf_extension_meet_system_hub(struct leaf *f, slice domain);
 void leaf_extension_note_interest(const struct leaf *f, slice subject);
-/* [any] Returns whether interest in the subject crosses only an extension. */
-bool leaf_extension_is_needed_for(slice subject);
-/* Returns whether the peer's subscription is such interest, and must be ignored. */
-bool leaf_extension_refuses(struct leaf *f, slice subject);
 
 /* ---- leaf_interest.c ---- */
 
@@ -515,6 +458,21 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *m, slice pay
 /* The link_kind callbacks for runs, which are consecutive messages that are delivered as a batch. */
 struct account *leaf_account_of_run(struct link *l, slice account, struct origin *from);
 bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool known_subject);
+
+/* MQTT's hooks handle their messages with the following steps. */
+
+/* [any, online] Returns whether the peer may receive the message, and counts it as withheld otherwise. */
+bool leaf_peer_may_receive(struct delivery *d, struct account *a, const struct delivery_frame *to,
+                           const struct message *m);
+/* [any, online] Sends an authorized message. Returns whether the connection has accepted it. */
+bool leaf_send_frame(struct delivery *d, struct origin *from, struct account *a,
+                     const struct delivery_frame *to, struct message *m);
+/* Returns whether this side takes the size of the peer's message. */
+bool leaf_takes_message(const struct leaf *f, struct message *m);
+/* Returns whether the peer's frame refers targets to this server (delivery/targets.h). */
+bool leaf_refers_targets(const struct origin *from);
+/* Publishes the peer's authorized message. `sent` is its subject before the mappings. */
+void leaf_publish(struct leaf *f, struct delivery *d, struct origin *from, slice sent, struct message *m);
 
 /* ---- leaf_alias.c ---- */
 

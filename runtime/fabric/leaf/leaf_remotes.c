@@ -251,13 +251,13 @@ static void reload_remote(struct leaf_dial *d, const struct leaf_remote *r)
         link_update_compression(&d->leaf->link, &r->effective_compression);
 }
 
-/* The order decides how MQTT's forwarding queues name a hub without a domain (leaf_mqtt.c). */
+/* The order decides how MQTT's forwarding queues name a hub without a domain (mqtt/leaf/domains.c). */
 static void note_order(struct leaf_dial *d, const struct leaf_remote *remotes, size_t at)
 {
     bool is_further = false;
     for (size_t i = 0; i < at && !remotes[at].hub; i++)
         is_further |= !remotes[i].hub && slice_eq(remotes[i].account, remotes[at].account);
-    if (is_further && !d->is_further_hub && d->leaf != NULL && d->leaf->peer_follows)
+    if (is_further && !d->is_further_hub && d->leaf != NULL && d->leaf->mqtt.peer_follows)
         link_close(&d->leaf->link, "Client Closed"); /* The new first hub may take its name. */
     d->is_further_hub = is_further;
 }

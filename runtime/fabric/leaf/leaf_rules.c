@@ -3,11 +3,11 @@
 #include "account/grants.h"
 #include "account/reply_prefix.h"
 #include "base/arena.h"
+#include "base/array.h"
 #include "base/container_of.h"
 #include "base/must.h"
+#include "mqtt/hooks.h"
 
-#include "delivery/mqtt_edge.h"
-#include "delivery/mqtt_forward.h"
 #include <midge/headers.h>
 #include <midge/subject.h>
 #include <stdlib.h>

@@ -3,7 +3,6 @@
 #include "delivery/stamp.h"
 #include "base/must.h"
 #include "delivery/mapped_reply.h"
-#include "delivery/mqtt_copy.h"
 #include "delivery/peers.h"
 #include "delivery/targets.h"
 
@@ -147,7 +146,7 @@ void frame_read(struct frame_message *f, struct origin *from, const struct codec
     if (far)
         f->message.mapped_reply = slice_first(in->reply, MAPPED_REPLY_LEN + f->message.reply.len);
     if (mqtt_copy_is_announced(f->message.hdr))
-        mqtt_capture_receive(from, &f->message, &f->capture);
+        mqtt_hooks.delivery.receive(from, &f->message, &f->capture);
 }
 
 void frame_read_free(struct frame_message *f, struct origin *from)

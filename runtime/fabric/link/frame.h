@@ -3,9 +3,9 @@
 #ifndef FABRIC_FRAME_H
 #define FABRIC_FRAME_H
 
-#include "delivery/mqtt_capture.h"
 #include "delivery/peers.h"
 #include "fabric/link/link.h"
+#include "mqtt/hooks.h"
 
 /* Strings that frame_fill allocates for one frame. */
 struct frame_texts {

@@ -14,7 +14,7 @@
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
 #include "jetstream/consumer/unfinished.h"
-#include "jetstream/mqtt_queues/wire.h"
+#include "mqtt/hooks.h"
 
 #include <midge/base64.h>
 #include <midge/headers.h>
@@ -194,19 +194,6 @@ static bool may_redrive(const struct request *r)
                                slice_from(r->call, sizeof ".CONSUMER.REDRIVE." - 1));
 }
 
-/* Returns whether the deny list closes this subject below "$MQTT.". */
-static bool forbids_mqtt(const struct permissions *p, slice subject)
-{
-    if (slice_starts(subject, SLICE_LIT(QUEUES_TOPICS)))
-        return permissions_forbids(p, slice_from(subject, sizeof QUEUES_TOPICS - 1));
-    if (codec_subject_matches(SLICE_LIT(QUEUES_ADDRESS "*.info"), subject))
-        return permissions_forbids(p, SLICE_LIT("$JS.API.CONSUMER.INFO." QUEUES_STREAM ".queue"));
-    if (slice_starts(subject, SLICE_LIT(QUEUES_ADDRESS)))
-        return permissions_forbids(p, SLICE_LIT("$JS.API.CONSUMER.DELETE." QUEUES_STREAM ".queue"));
-    /* Retained and staged messages, wills and deliveries can name any topic in their headers or payload. */
-    return permissions_forbids_some(p);
-}
-
 /* Returns the JSON list of permissions in a restore's record, or an empty slice. `room` has CHECKED_MAX
  * bytes. */
 static slice read_permissions(slice checked, uint8_t *room)
@@ -367,7 +354,7 @@ bool js_screen(struct delivery *d, struct origin *from, struct account *a, const
 {
     *takers = 0;
     if (from->from == FROM_CLIENT && p->permissions != NULL && slice_starts(m->subject, SLICE_LIT("$MQTT.")))
-        return forbids_mqtt(p->permissions, m->subject);
+        return mqtt_hooks.queues.forbids(p->permissions, m->subject);
     const slice call = api_guard_call_of(m->subject);
     /* In the system account, a request was screened before its import. */
     if (a->system || (call.len == 0 &&

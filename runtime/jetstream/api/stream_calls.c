@@ -9,7 +9,7 @@
 #include "jetstream/config/js_time.h"
 #include "jetstream/config/stream_store.h"
 #include "jetstream/config/stream_traits.h"
-#include "jetstream/mqtt_queues/wire.h"
+#include "mqtt/hooks.h"
 
 #include <midge/subject.h>
 
@@ -303,17 +303,6 @@ static const struct codec_json_field purge_rows[] = {
 static const struct codec_json_table purge_table =
     CODEC_JSON_TABLE("server.JSApiStreamPurgeRequest", struct purge_body, purge_rows);
 
-/* Narrows a filter that matches entries of MQTT's queues to the messages of topics that it matches. */
-static slice exclude_queue_entries(slice filter)
-{
-    const slice all = SLICE_LIT(QUEUES_TOPICS ">"), flat = SLICE_LIT(QUEUES_TOPICS "*");
-    if (filter.len == 0 || codec_subject_subset(all, filter))
-        return all;
-    if (!codec_subject_collide(filter, SLICE_LIT(QUEUES_ENTRIES "*")))
-        return filter;
-    return codec_subject_subset(flat, filter) ? flat : SLICE_LIT("$MQTT.nothing");
-}
-
 void start_stream_purge(struct js_call *call)
 {
     static const struct purge_body everything = {.seq = 0};
@@ -346,7 +335,7 @@ void start_stream_purge(struct js_call *call)
     }
     task->purge = (struct js_purge_request){b->filter, b->seq, b->keep};
     if (stream_traits_of(&s->config).has_queues)
-        task->purge.filter = exclude_queue_entries(b->filter);
+        task->purge.filter = mqtt_hooks.queues.purge_filter(b->filter);
     call_run(call);
 }
 

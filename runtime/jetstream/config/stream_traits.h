@@ -27,7 +27,7 @@ enum stream_kind : uint8_t {
 struct stream_traits {
     enum stream_kind kind;
     /* The stream holds the queues of MQTT sessions. Its store then has no max_msgs, max_bytes or max_age,
-     * because the queues apply those (mqtt_queues/limits.c). */
+     * because the queues apply those (mqtt/queues/limits.c). */
     bool has_queues;
     /* State elsewhere would contradict a lost entry, so `replica_ack: written` does not apply. */
     bool must_sync;

@@ -85,8 +85,8 @@ struct js_node_options {
     uint64_t max_queued_messages, max_queued_bytes; /* of one MQTT session; 0: no limit */
     bool queues_give_way_to_all;                    /* see struct queue_limits */
     bool has_leaf_links; /* This server, or another of its cluster, may have leaf connections. */
-    bool mqtt_edge;      /* delivery/mqtt_edge.h */
-    bool mqtt_site;      /* delivery/mqtt_forward.h */
+    bool mqtt_edge;      /* mqtt/delivery/edge.h */
+    bool mqtt_site;      /* mqtt/delivery/forward.h */
     struct js_batch_limits batches;
     int64_t max_payload; /* bytes, at the start; 0 or less: no limit */
     int64_t max_pending; /* bytes that may be queued for a client; it bounds one direct get */

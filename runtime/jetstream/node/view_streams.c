@@ -6,7 +6,6 @@
 #include "jetstream/consumer/problems.h"
 #include "jetstream/node/consumers/consumer_replica.h"
 #include "jetstream/node/hosted/hosted.h"
-#include "jetstream/node/hosted/hosted_mqtt.h"
 #include "jetstream/node/hosted/hosted_problems.h"
 #include "jetstream/stream/jobs.h"
 #include "jetstream/stream/loss.h"
@@ -318,7 +317,7 @@ static size_t check_stream(struct hosted_stream *h, const struct finding_sink *s
     check_targets(h, about, sink);
     check_jobs(h, about, sink);
     hosted_source_find_problems(h, about, sink);
-    hosted_queues_find_problems(h, sink);
+    mqtt_hooks.node.find_problems(h, sink);
     size_t consumers = check_consumers(h, about, fails, sink);
     const char *why = stream_tier_trouble(h->engine);
     about.is_predicate = true;

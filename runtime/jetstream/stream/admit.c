@@ -2,7 +2,6 @@
  *
  * A message is *direct* if it is stored at once. It is *staged* if it goes through the log or is part of a
  * batch, and the rules then also count the messages in flight. */
-#include "jetstream/stream/mqtt.h"
 #include "jetstream/stream/replacement.h"
 #include "jetstream/stream/stream_private.h"
 
@@ -264,9 +263,10 @@ enum js_error quota_reserve(const struct incoming *d, int64_t bytes)
         o->overdraw(o->quota.ctx, bytes))
         return JS_OK;
     enum js_error error = o->quota.reserve(o->quota.ctx, bytes);
-    if (error == JS_OK && d->s->drain_ceiling != 0)
-        mqtt_drain_note_room(d->s);
-    if (error != JS_ERR_ACCOUNT_RESOURCES_EXCEEDED || !(mqtt_drain_admits(d) || replacement_adds_no_bytes(d)))
+    if (error == JS_OK && d->s->mqtt.drain_ceiling != 0)
+        mqtt_hooks.stream.note_room(d->s);
+    if (error != JS_ERR_ACCOUNT_RESOURCES_EXCEEDED ||
+        !(mqtt_hooks.stream.may_exceed_limit(d) || replacement_adds_no_bytes(d)))
         return error;
     o->quota.changed(o->quota.ctx, bytes);
     return JS_OK;

@@ -8,7 +8,6 @@
 #include "codec/sink.h"
 #include "jetstream/consumer/dead_copy.h"
 #include "jetstream/stream/loops.h"
-#include "jetstream/stream/mqtt.h"
 #include "jetstream/stream/replacement.h"
 #include "jetstream/stream/republished.h"
 
@@ -48,7 +47,8 @@ void reply_puback(const struct incoming *d, uint64_t seq, bool duplicate)
     uint8_t digits[20];
     if (is_replicated(s) && !duplicate && fast_applied(d, seq))
         return;
-    if (!s->leads || d->entry->message.reply.len == 0 || (duplicate && mqtt_republish_repeat(d, seq)))
+    if (!s->leads || d->entry->message.reply.len == 0 ||
+        (duplicate && mqtt_hooks.stream.republish_duplicate(d, seq)))
         return;
     out->len = 0;
     codec_out_put(out, codec_out_slice(&s->ack_head));
@@ -259,7 +259,7 @@ static enum stream_applied append_incoming(struct stream *s, struct incoming *d,
     bool copied = republish_to(s, d->subject, now, &copy_to) && dead_copy_addressee(d->hdr).len == 0 &&
                   (stream_last_of(s, d->subject, &last) == STORE_OK || s->tier != NULL);
     if (copied && !is_replicated(s))
-        mqtt_copies_prepare(d);
+        mqtt_hooks.stream.prepare_copy(d);
     enum store_rc rc = history_begin(d) ? store_append(s->store, &a, d->ts, seq) : STORE_NO_MEMORY;
     if (rc != STORE_OK) {
         history_abort(d);
@@ -284,11 +284,11 @@ static enum stream_applied append_incoming(struct stream *s, struct incoming *d,
     bool is_revocable = d->entry->more && d->entry->as_stored;
     if (copied && !loop_ends_republish(s, &d->entry->message, now)) {
         const struct store_msg m = {*seq, d->ts, d->subject, d->hdr, d->data};
-        if (mqtt_republish_awaited(d, copy_to, &m, last))
-            return STREAM_APPLIED;
         const uint64_t mark = is_revocable ? REPLY_MARK_OPEN : reply_mark(s);
-        if (!mqtt_copies_republish(d, copy_to, &m, last, mark))
+        if (!mqtt_copy_is_announced(d->hdr))
             republish(s, copy_to, &m, last, mark);
+        else if (mqtt_hooks.stream.republish(d, copy_to, &m, last, mark))
+            return STREAM_APPLIED;
     }
     reply_puback(d, *seq, false);
     return STREAM_APPLIED;

@@ -185,7 +185,7 @@ static enum verdict admit_all(struct stream *s, const struct atomic_batch *b, in
         /* Replicas transform the subject when they store it. */
         put_staged(out, &(struct staged){is_replicated(s) ? m.subject : d.subject, d.hdr, d.data});
         if (v == VERDICT_PASS)
-            mqtt_copies_prepare(&d);
+            mqtt_hooks.stream.prepare_copy(&d);
     }
     if (v == VERDICT_PASS)
         v = admit_quota(&(struct incoming){.s = s, .now = now, .why = why}, batch.bytes);

@@ -36,8 +36,8 @@ enum fact_kind {
     /* Named by sequence: the log index of an erase that a member may have missed (stream_group_erases.c). */
     FACT_ERASED = 'X',
     FACT_LEASED = 'L',   /* The leader postpones removals for a backup (stream_lease_take). */
-    FACT_UNCOPIED = 'Q', /* The first message whose copy $MQTT_msgs may lack (mqtt_copies.h). */
-    /* $MQTT_msgs has these for responses through service imports (node/hosted/forward_responses.c). */
+    FACT_UNCOPIED = 'Q', /* The first message whose copy $MQTT_msgs may lack (mqtt/stream/republish.c). */
+    /* $MQTT_msgs has these for responses through service imports (mqtt/node/forward_responses.c). */
     FACT_REPLY_SECRET = 'Y',
     FACT_DEADLINE = 'D', /* Named by account and request: until when the next response passes. */
     /* Named by a durable consumer with mem_storage: whether a restart has ended it, and its filters. */

@@ -490,7 +490,7 @@ bool stream_checkpoint_write(const struct stream *s, enum checkpoint_file file, 
 
 void stream_history_close(struct stream *s)
 {
-    mqtt_copies_close(s);
+    mqtt_hooks.stream.close(s);
     if (stream_finish_removal(s) != STORE_OK) /* Recovery repeats the removal, as it does after a crash. */
         return;
     history_turn(s);

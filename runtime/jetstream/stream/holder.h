@@ -1,5 +1,5 @@
 /* holder.h: lets code other than a consumer keep the messages of an interest stream. The queues of MQTT
- * sessions do that (mqtt_queues/queues.h). A stream has at most one holder. Owner thread: the stream's. */
+ * sessions do that (mqtt/queues/queues.h). A stream has at most one holder. Owner thread: the stream's. */
 #ifndef JETSTREAM_STREAM_HOLDER_H
 #define JETSTREAM_STREAM_HOLDER_H
 

@@ -2,7 +2,6 @@
  * was queued. A postponed refusal also has the subject in `data` and the expected sequence in `count`. */
 #include "jetstream/stream/owed.h"
 
-#include "jetstream/stream/mqtt.h"
 #include "jetstream/stream/stream_private.h"
 
 #include <inttypes.h>
@@ -15,7 +14,7 @@ void stream_reply_unavailable(struct stream *s, const struct stream_message *m, 
     uint8_t text[STREAM_FAILURE_MAX];
     struct codec_out out = codec_out_on(text, sizeof text);
     struct js_failure why = {0};
-    slice reply = mqtt_without_response_topic(*m).reply;
+    slice reply = mqtt_is_response_topic(m->hdr, m->reply) ? SLICE_EMPTY : m->reply;
     if (reply.len == 0 || s->config.no_ack)
         return;
     js_fail(&why, JS_ERR_CLUSTER_NOT_AVAIL);

@@ -6,7 +6,6 @@
 
 #include "account/reply_prefix.h"
 #include "jetstream/stream/loops.h"
-#include "jetstream/stream/mqtt.h"
 #include "jetstream/stream/republished.h"
 #include "store/room.h"
 #include "store/tail.h"
@@ -66,7 +65,7 @@ bool propose_message(const struct incoming *d, const struct stream_entry *e)
                                        .hdr = d->hdr,
                                        .data = d->data};
     struct stream_entry timed = *e;
-    mqtt_copies_prepare(d);
+    mqtt_hooks.stream.prepare_copy(d);
     timed.ts = e->ts == STORE_TIME_NONE ? d->ts : e->ts;
     timed.decision = (struct stream_decision){.made = s->options.log.decides,
                                               .no_interest = policy_skips(d),
@@ -289,9 +288,10 @@ static bool route_publish(struct stream *s, const struct stream_publish *p, int6
     const struct stream_message *m = &p->message;
     if (!can_write_now(s, m))
         return false;
+    const slice reply = mqtt_is_response_topic(m->hdr, m->reply) ? SLICE_EMPTY : m->reply;
     const struct stream_entry e = {.kind = STREAM_STORE,
                                    .ts = stream_wall(s, now),
-                                   .message = mqtt_without_response_topic(p->message),
+                                   .message = {m->subject, reply, m->hdr, m->data},
                                    .trace = p->trace,
                                    .trace_only = p->trace_only};
     struct js_failure why;

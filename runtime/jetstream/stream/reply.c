@@ -1,6 +1,5 @@
 /* Sends replies in order, each after the changes that it reports are durable. */
 #include "jetstream/stream/holder.h"
-#include "jetstream/stream/mqtt.h"
 #include "jetstream/stream/stream_private.h"
 #include "jetstream/stream/service.h"
 #include "store/sync_mode.h"
@@ -119,18 +118,17 @@ struct stream_service stream_service(const struct stream *s)
                                    .progress = is_replicated(s) ? s->landed : p.durable,
                                    .goal = is_replicated(s) ? s->landed + s->inflight.msgs : p.written,
                                    .size_refusals = s->size_refusals,
-                                   .mqtt_refusals = s->mqtt_refusals};
+                                   .mqtt_refusals = s->mqtt.refusals};
 }
 
 void reply_error(struct stream *s, slice reply, const struct js_failure *f, uint64_t mark)
 {
     uint8_t text[STREAM_FAILURE_MAX];
     struct codec_out out = codec_out_on(text, sizeof(text));
-    mqtt_count_refusal(s, reply, f->error);
     if (f->error == JS_ERR_ACCOUNT_RESOURCES_EXCEEDED ||
         (f->error == JS_ERR_STREAM_STORE_FAILED && strcmp(f->text, store_rc_text(STORE_MAX_BYTES)) == 0))
         s->size_refusals++;
-    if (!mqtt_write_awaited_refusal(s, reply, f, &out))
+    if (!mqtt_hooks.stream.refuse(s, reply, f, &out))
         reply_write_failure(s->config.name, f, &out);
     if (!is_conflict(f) || !is_replicated(s) || s->options.sink.conflict == NULL)
         reply_to_publisher(s, reply, codec_out_slice(&out), mark);
@@ -150,7 +148,7 @@ struct stream_message stream_overload_reply(slice stream, uint8_t text[STREAM_FA
 }
 
 /* Reports an error in place of a queued reply whose write has failed. A republished message is dropped, but
- * its publisher may wait for it (mqtt.h). */
+ * its publisher may wait for it (mqtt/stream/republish.c). */
 static void emit_write_failure(struct stream *s, const struct reply_item *it)
 {
     struct js_failure f = {0};

@@ -1,5 +1,4 @@
 /* The validation rules for a message, one function each. admit.c puts them in order. */
-#include "jetstream/stream/mqtt.h"
 #include "jetstream/stream/stream_private.h"
 
 #include "base/memory_admit.h"
@@ -167,34 +166,6 @@ int64_t ids_expired_at(const struct stream *s, int64_t last, int64_t now)
     return (lasting_ids(s) > 0 && last > 0 && last < wall ? last : wall) - id_window(s);
 }
 
-/* Returns whether this is the id of a QoS 2 release, "q2-[DOMAIN.]SEQUENCE-HASH" (mqtt/publish.c). The Go
- * server and release 0.3.0 omit the hash, so their IDs can name another message later. */
-static bool is_release_id(slice id)
-{
-    const slice prefix = SLICE_LIT("q2-");
-    if (!slice_starts(id, prefix))
-        return false;
-    size_t end = id.len;
-    while (end > prefix.len && id.ptr[end - 1] != '-' && id.ptr[end - 1] != '.')
-        end--;
-    return end > prefix.len && id.ptr[end - 1] == '-';
-}
-
-/* Returns for how long an ID of $MQTT_msgs counts, if it is still known. A mapped copy comes again with its
- * release, and a singleton's response (delivery/import_stored.h) at any time. The ID of a republished copy
- * names a sequence, which a restored stream uses again. So it counts longer only for a repeat, and since the
- * time of the original (mqtt_copies.h). */
-static int64_t lasting_window(const struct incoming *d, slice id)
-{
-    const slice mapped = SLICE_LIT("mapped-");
-    if (is_release_id(slice_starts(id, mapped) ? slice_from(id, mapped.len) : id) ||
-        slice_starts(id, SLICE_LIT("mqtt-response-")))
-        return INT64_MAX;
-    const int64_t since = slice_starts(id, SLICE_LIT("copy-")) ? mqtt_copy_repeats_since(d->hdr) : 0,
-                  age = since > 0 && since < d->ts ? d->ts - since : 0;
-    return id_window(d->s) < INT64_MAX - age ? id_window(d->s) + age : INT64_MAX;
-}
-
 void stream_prefetch_id(const struct stream *s, slice hdr)
 {
     enum { CACHED_IDS = 32768 }; /* Up to this many IDs, the table's slots fit into the processor's cache. */
@@ -215,8 +186,8 @@ enum verdict rule_duplicate(struct incoming *d)
         return VERDICT_PASS;
     if (s->rewound) /* The table may have the IDs of lost messages. */
         return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_WRITE_FAILED));
-    d->duplicate_of =
-        msg_ids_find(&s->ids, id, d->ts, lasting_ids(s) > 0 ? lasting_window(d, id) : id_window(s));
+    d->duplicate_of = msg_ids_find(&s->ids, id, d->ts,
+                                   lasting_ids(s) > 0 ? mqtt_hooks.stream.id_window(d, id) : id_window(s));
     return d->duplicate_of == 0 ? VERDICT_PASS : VERDICT_DUPLICATE;
 }
 
@@ -301,7 +272,7 @@ static enum verdict check_disk_room(struct incoming *d)
     bytes *= is_replicated(s) ? COPIES : 1;
     bool has_room = store_has_room(s->store, bytes);
     if ((has_room && !s->replicas_full) ||
-        (mqtt_drain_may_use_headroom(d) && store_has_headroom(s->store, bytes)))
+        (mqtt_hooks.stream.may_use_headroom(d) && store_has_headroom(s->store, bytes)))
         return VERDICT_PASS;
     if (!has_room && s->options.log.step_down != NULL && d->now >= s->may_step_down_at) {
         s->may_step_down_at = d->now + STEP_DOWN_APART_S * NS_PER_SECOND;
@@ -370,7 +341,8 @@ enum verdict rule_server_room(struct incoming *d)
 {
     const struct stream_quota *q = &d->s->options.quota;
     bool has_room = q->server_has_room(q->ctx, false) ||
-                    (replaces_in_memory(d) && q->server_has_room(q->ctx, true)) || mqtt_drain_admits(d);
+                    (replaces_in_memory(d) && q->server_has_room(q->ctx, true)) ||
+                    mqtt_hooks.stream.may_exceed_limit(d);
     has_room = has_room && (index_has_room(d) || !adds_to_file_index(d)) && ids_have_room(d);
     return has_room ? check_disk_room(d) : refuse(d, JS_ERR_INSUFFICIENT_RESOURCES);
 }

@@ -312,7 +312,7 @@ void stream_free(struct stream *s)
     mappings_free(&s->mappings);
     registry_free(&s->consumer_registry);
     awaited_copies_free(&s->awaited_copies);
-    mqtt_copies_free(&s->mqtt_copies);
+    mqtt_hooks.stream.free(s);
     msg_ids_free(&s->ids);
     reply_queue_free(&s->waiting);
     reply_queue_free(&s->owed);
@@ -647,7 +647,7 @@ void stream_turn(struct stream *s, int64_t now)
     int64_t future_at = expire_future_stamps(s, now);
     int64_t tier_at = s->tier != NULL ? tiering_turn(s, now) : STORE_TIME_NONE;
     uint64_t tier_saw = s->tier != NULL ? stream_visible(s) : 0;
-    const int64_t copies_at = mqtt_copies_turn(s, now);
+    const int64_t copies_at = mqtt_hooks.stream.turn(s, now);
     history_turn(s);
     if (!may_defer_commit(s))
         (void)store_commit(s->store); /* on_progress reports a failure. */

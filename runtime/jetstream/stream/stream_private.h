@@ -16,7 +16,6 @@
 #include "jetstream/stream/inflight.h"
 #include "jetstream/stream/jobs.h"
 #include "jetstream/stream/consumer_registry.h"
-#include "jetstream/stream/mqtt_copies.h"
 #include "jetstream/stream/msg_ids.h"
 #include "jetstream/stream/policy.h"
 #include "base/hash.h"
@@ -28,6 +27,7 @@
 #include "jetstream/stream/owed.h"
 #include "jetstream/stream/reply_queue.h"
 #include "jetstream/stream/tiering.h"
+#include "mqtt/hooks.h"
 
 #define BATCH_ID_MAX 64  /* bytes of an atomic batch's ID */
 #define LAST_ID_MAX  512 /* bytes; a longer last message ID is known only while its message is stored */
@@ -128,17 +128,17 @@ struct stream {
 
     /* State derived from the messages. It is rolled back with them. */
     struct msg_ids ids;
-    uint64_t ids_through;                  /* during recovery: `ids` covers the messages up to here */
-    struct codec_out last_id;              /* The Nats-Msg-Id of the last accepted message. */
-    bool last_id_lost;                     /* The last message is gone, and its ID was not recorded. */
-    struct codec_out proposed_id;          /* The Nats-Msg-Id of the last message in `inflight`. */
-    uint64_t mqtt_refusals, size_refusals; /* see service.h */
-    uint64_t losses;                       /* see stream_losses */
-    bool rewound;                          /* a write has failed, and stream_roll_back has yet to succeed */
-    struct schedule_table *schedules;      /* NULL: the stream has none */
-    bool schedules_stale;                  /* a bulk removal may have removed schedules */
-    bool schedules_invalid;                /* the table is invalid and must be rebuilt from all messages */
-    bool schedules_scan;                   /* the table is being rebuilt */
+    uint64_t ids_through;             /* during recovery: `ids` covers the messages up to here */
+    struct codec_out last_id;         /* The Nats-Msg-Id of the last accepted message. */
+    bool last_id_lost;                /* The last message is gone, and its ID was not recorded. */
+    struct codec_out proposed_id;     /* The Nats-Msg-Id of the last message in `inflight`. */
+    uint64_t size_refusals;           /* see service.h */
+    uint64_t losses;                  /* see stream_losses */
+    bool rewound;                     /* a write has failed, and stream_roll_back has yet to succeed */
+    struct schedule_table *schedules; /* NULL: the stream has none */
+    bool schedules_stale;             /* a bulk removal may have removed schedules */
+    bool schedules_invalid;           /* the table is invalid and must be rebuilt from all messages */
+    bool schedules_scan;              /* the table is being rebuilt */
     /* When schedules are checked next. This is wall-clock time, like expire_at and forget_at. */
     int64_t schedule_at;
     struct facts facts;
@@ -154,7 +154,7 @@ struct stream {
 
     struct consumer_registry consumer_registry;
     struct awaited_copies awaited_copies;
-    struct mqtt_copies mqtt_copies;
+    struct mqtt_stream mqtt;
     struct reply_queue waiting;
     struct reply_queue owed;     /* see owed.h */
     struct inflight inflight;    /* proposed and not yet applied */
@@ -182,8 +182,6 @@ struct stream {
     bool in_turn;
     bool work_remains; /* the last turn left long work that is ready to continue */
     int64_t reserved;  /* bytes taken from the quota for the message that is being stored */
-    /* The size up to which mqtt.h lets the stream grow, or 0 if it is not set. */
-    uint64_t drain_ceiling;
     int64_t expire_at;
     struct byte_buf expired; /* expired messages that may need delete markers */
     int64_t forget_at;       /* when message ids expire next */
@@ -352,7 +350,7 @@ enum verdict stream_admit_with(struct incoming *, struct inflight *batch);
  * applied. Reserves nothing. */
 enum verdict admit_quota(struct incoming *, uint64_t bytes);
 /* Reserves bytes in the account's quota, or in its overdraft for a dead letter that may use it. The writes
- * of mqtt.h may exceed the quota. */
+ * of mqtt/stream/drain.c may exceed the quota. */
 enum js_error quota_reserve(const struct incoming *, int64_t bytes);
 /* Runs the checks that precede admission or batching: sealed stream, quota and message size. */
 enum verdict batch_check_first(struct incoming *);

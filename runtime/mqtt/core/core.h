@@ -18,7 +18,7 @@
 
 #include "base/duration.h"
 #include "client/client_principal.h"
-#include "jetstream/mqtt_queues/wire.h"
+#include "mqtt/queues/wire.h"
 #include "mqtt/format/alias.h"
 #include "mqtt/format/fault.h"
 #include "mqtt/mqtt.h"
@@ -210,7 +210,7 @@ struct mqtt_js_response {
         } queues;
         bool has_queues;
     } state;                              /* of a stream */
-    uint64_t ticket, link, store, newest; /* of a queue: jetstream/mqtt_queues/wire.h */
+    uint64_t ticket, link, store, newest; /* of a queue: mqtt/queues/wire.h */
     struct codec_json_ints positions;
     bool has_delivered, has_ack_floor, has_state;
     bool did_create, success, duplicate;
@@ -323,7 +323,7 @@ struct mqtt_account {
     /* [first loop] The relay, which stores the messages that come from other JetStream domains (relay.h).
      * NULL without leaf connections. */
     struct mqtt_relay *relay;
-    atomic_bool was_ready, has_logins;
+    atomic_bool was_ready, has_logins, has_warned_of_missing_copy;
     /* [first loop] The time of the next attempt to open the account without a login, and the pause between
      * attempts. */
     int64_t open_at, open_pause;

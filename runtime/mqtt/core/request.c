@@ -9,7 +9,7 @@
 #include "client/urls.h"
 #include "codec/bytes.h"
 #include "delivery/client_info.h"
-#include "delivery/mqtt_edge.h"
+#include "mqtt/delivery/edge.h"
 
 #include <assert.h>
 #include <stdio.h>

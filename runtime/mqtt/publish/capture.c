@@ -1,5 +1,5 @@
 /* Publishes the live copy of a message, and lets its acknowledgement wait for the stream that captures it
- * (delivery/mqtt_capture.h).
+ * (mqtt/delivery/capture_request.h).
  *
  * A connection's messages for one stream form a *lane*, and are pipelined. After a transient error or a
  * missing reply only the oldest is repeated. When that has been stored, the others are sent again.
@@ -12,7 +12,7 @@
  * the stream's reply, in a lane for SILENCE at most. */
 #include "base/list.h"
 #include "base/must.h"
-#include "delivery/mqtt_capture.h"
+#include "mqtt/delivery/capture_request.h"
 #include "mqtt/publish/publish.h"
 
 #include <midge/subject.h>

@@ -8,7 +8,7 @@
 #ifndef MQTT_HELD_ACK_H
 #define MQTT_HELD_ACK_H
 
-#include "delivery/mqtt_edge.h"
+#include "mqtt/delivery/edge.h"
 #include "mqtt/core/core.h"
 
 /* The header of a mark (mqtt/upkeep/releases.c) whose message had no mapped copy. */

@@ -3,9 +3,9 @@
 #include "base/container_of.h"
 #include "base/list.h"
 #include "base/must.h"
-#include "delivery/mqtt_copy.h"
-#include "delivery/mqtt_edge.h"
-#include "jetstream/mqtt_queues/numbers.h"
+#include "mqtt/delivery/copy.h"
+#include "mqtt/delivery/edge.h"
+#include "mqtt/queues/numbers.h"
 #include "mqtt/publish/held_ack.h"
 #include "mqtt/session/session.h"
 

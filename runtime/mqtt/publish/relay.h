@@ -14,7 +14,7 @@
 #ifndef MQTT_RELAY_H
 #define MQTT_RELAY_H
 
-#include "delivery/mqtt_edge.h"
+#include "mqtt/delivery/edge.h"
 #include "mqtt/core/core.h"
 
 /* Sets a->relay, unless it is set. After an allocation failure it stays NULL, and the caller tries again

@@ -4,7 +4,7 @@
 #include "mqtt/retained/sync_private.h"
 
 #include "base/must.h"
-#include "delivery/mqtt_bridge.h"
+#include "mqtt/delivery/bridge.h"
 
 #include <midge/subject.h>
 #include <stdio.h>

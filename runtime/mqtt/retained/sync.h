@@ -3,7 +3,7 @@
  * While the link is up, a retained write reaches the other domain's stream by interest. Each end *pulls* what
  * it may have missed: when the link returns, when such a write has not reached its index, and every five
  * minutes. Of two values or removals, the one with the later stamp wins (message.h). An edge server
- * (delivery/mqtt_edge.h) takes only the topics of its clients' filters and of its own values, and pulls
+ * (mqtt/delivery/edge.h) takes only the topics of its clients' filters and of its own values, and pulls
  * those of a new filter before its SUBACK. It takes all topics while a hub does not answer pulls.
  *
  * Owner thread: the first loop, unless a function is marked. `y` may be NULL: the server has no leaf

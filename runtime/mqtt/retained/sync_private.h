@@ -15,7 +15,7 @@
 #ifndef MQTT_SYNC_PRIVATE_H
 #define MQTT_SYNC_PRIVATE_H
 
-#include "delivery/mqtt_edge.h"
+#include "mqtt/delivery/edge.h"
 #include "mqtt/retained/retained.h"
 #include "mqtt/retained/sync.h"
 

@@ -1,7 +1,7 @@
 /* Answers a peer's pulls from the index of retained messages: sync_private.h. */
 #include "mqtt/retained/sync_private.h"
 
-#include "delivery/mqtt_forward.h"
+#include "mqtt/delivery/forward.h"
 
 #include <midge/subject.h>
 #include <stdlib.h>

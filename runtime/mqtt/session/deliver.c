@@ -1,8 +1,7 @@
 /* Encodes PUBLISH packets, and delivers what arrives on a filter's own subscription, which has QoS 0, on the
  * publisher's loop. QoS 1 and 2 and retained messages go through queue.c. */
-#include "delivery/mqtt_copy.h"
+#include "mqtt/delivery/copy.h"
 #include "base/must.h"
-#include "delivery/mqtt_warnings.h"
 #include "delivery/msg_trace.h"
 #include "mqtt/session/crossing.h"
 #include "mqtt/session/session.h"
@@ -294,6 +293,20 @@ static bool sends_for_all_filters(struct mqtt_session *s, const struct sub *sub,
            (!all.stored || !has_copy);
 }
 
+/* Warns once for each account that a message of QoS 1 or 2 has no stored copy (mqtt/delivery/copy.h). */
+static void warn_of_missing_copy(const struct delivery *d, struct mqtt_account *a, slice subject)
+{
+    enum { SUBJECT_MAX = 200 };
+    if (a->has_warned_of_missing_copy || slice_starts(subject, SLICE_LIT("$MQTT.")) ||
+        atomic_exchange(&a->has_warned_of_missing_copy, true))
+        return;
+    log_wrn(d->host->log,
+            "MQTT account \"%.*s\": MQTT messages of QoS 1 and 2 on subjects such as \"%.*s\" that arrive "
+            "without their stored copy have QoS 0, so offline sessions miss them. Import, map or publish "
+            "\"$MQTT.msgs.SUBJECT\" too",
+            LOG_SLICE(a->account->name), LOG_SLICE(slice_first(subject, SUBJECT_MAX)));
+}
+
 /* Sends a message to the client with QoS 0, from the publisher's loop. A retained message is sent for each
  * subscription, by the session if that has a higher QoS, and any other as sends_for_all_filters says. */
 static enum delivery_verdict send_direct(struct delivery *d, const struct origin *from, struct sub *sub,
@@ -304,7 +317,7 @@ static enum delivery_verdict send_direct(struct delivery *d, const struct origin
     if (!sub_wants_live_message(sub, from, m) || mqtt_has_expired(m->hdr, now_ms(to)))
         return DELIVERY_NO;
     if ((sub->flags & MQTT_SUB_STORED) && !retained && mqtt_published_qos(m->hdr) > 0)
-        mqtt_warn(d->host, mqtt_of(to)->account->account, MQTT_WARN_ARRIVAL, message_shown(m));
+        warn_of_missing_copy(d, mqtt_of(to)->account, message_shown(m));
     struct body *shared = m->data.len >= SHARE_MIN ? message_share(m) : NULL;
     struct mqtt_session *s = sub_queue(sub).len == 0 ? mqtt_of(to)->receiver : NULL;
     struct mqtt_out p = {.subject = message_shown(m),

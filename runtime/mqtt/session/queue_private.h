@@ -72,7 +72,7 @@ static inline bool mqtt_entry_is_shared(const struct mqtt_entry *e)
 }
 
 /* Takes a message that was sent out of the order of the session's queue, which is to pin it
- * (jetstream/mqtt_queues/wire.h). The caller saves the record and opens the queue again. */
+ * (mqtt/queues/wire.h). The caller saves the record and opens the queue again. */
 void mqtt_entry_pin(struct mqtt_session *s, struct mqtt_entry *e);
 /* Returns whether only a pin keeps the message of an entry in `publishes`. */
 static inline bool mqtt_entry_is_pinned(const struct mqtt_entry *e)

@@ -1,4 +1,4 @@
-/* The session's end of its queue in $MQTT_msgs (jetstream/mqtt_queues/queues.h): one feed for all its filters
+/* The session's end of its queue in $MQTT_msgs (mqtt/queues/queues.h): one feed for all its filters
  * that are not shared.
  *
  * The session opens the queue again after each of these events: a login, a change of filters, a lost delivery

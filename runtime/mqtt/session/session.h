@@ -292,7 +292,7 @@ struct mqtt_reading {
 };
 
 /* A message that the session's queue has delivered, or a probe (`seq` is 0) that requests an ack.
- * jetstream/mqtt_queues/wire.h describes the fields. */
+ * mqtt/queues/wire.h describes the fields. */
 struct mqtt_delivery {
     uint64_t ticket, seq, number, newest;
     uint32_t size;                /* what the queue has counted against the credit */

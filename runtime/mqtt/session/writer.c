@@ -2,14 +2,14 @@
  *
  * Writes are pipelined. After an error or a missing reply, only the oldest write is repeated. When that has
  * succeeded, the others are sent again. The leader of $MQTT_msgs refuses a message whose predecessor it
- * lacks, and recognizes a repeat (jetstream/mqtt_queues/publishers.c). A new leader cannot recognize one, so
+ * lacks, and recognizes a repeat (mqtt/queues/publishers.c). A new leader cannot recognize one, so
  * a message of QoS 1 may then be stored twice. Messages of QoS 2 and wills have a message ID.
  *
  * A late repeat must not follow what the client has since published over another connection. So retries end
  * when another connection takes the session over, and a server that may have missed a takeover reads the
  * record first. After the process has been paused, that also holds for a first attempt, whose PUBLISH may be
  * old. A retained value that is already on its way is refused by the stream's leader
- * (jetstream/mqtt_queues/retained_fence.h). */
+ * (mqtt/queues/retained_fence.h). */
 #include "mqtt/session/session.h"
 
 #include "base/hash.h"

@@ -1,7 +1,6 @@
 /* Opens and frees the MQTT state of an account. Its streams are looked up, and created at the first login. */
 #include "base/container_of.h"
 #include "base/must.h"
-#include "delivery/mqtt_warnings.h"
 #include "mqtt/upkeep/reaper.h"
 #include "mqtt/publish/relay.h"
 #include "mqtt/retained/retained.h"
@@ -429,8 +428,6 @@ struct mqtt_account *mqtt_account_of(struct mqtt_host *h, struct account *accoun
     while (a != NULL && a->account != account)
         a = a->next;
     if (a == NULL && (a = new_account(h, account, r)) != NULL) {
-        if (!h->only_relays)
-            mqtt_warnings_enable(account);
         a->next = h->accounts;
         h->accounts = a;
     }

@@ -6,7 +6,7 @@
 #include "server/commands/cli/output.h"
 #include "server/commands/cli/settings.h"
 
-#include "jetstream/mqtt_queues/wire.h"
+#include "mqtt/queues/wire.h"
 #include "mqtt/format/topic.h"
 #include "server/commands/cli/question.h"
 #include "store/format/hash.h"
@@ -133,7 +133,7 @@ static slice filters_of(slice record)
     return json_list_end(&filters);
 }
 
-/* Sends a request of jetstream/mqtt_queues/wire.h, and returns the reply, or "{}" if the name is empty or the
+/* Sends a request of mqtt/queues/wire.h, and returns the reply, or "{}" if the name is empty or the
  * server has no queues. *address caches the subject prefix of these requests, and is empty at first. */
 static slice request_from_queues(slice *address, slice name, const char *verb)
 {

@@ -1,5 +1,5 @@
 /* Stored MQTT messages reach the sessions of other domains and accounts through forwarding queues. */
-#include "jetstream/mqtt_queues/queues_private.h"
+#include "mqtt/queues/queues_private.h"
 
 #include "mqtt_rig.h"
 

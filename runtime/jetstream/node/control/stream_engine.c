@@ -3,7 +3,6 @@
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/node/hosted/hosted_log.h"
-#include "jetstream/node/hosted/hosted_mqtt.h"
 #include "jetstream/node/replica/replica.h"
 
 #define FULL_PAUSE_NS (1 * NS_PER_MS)
@@ -40,7 +39,7 @@ static void send_republished(void *ctx, const struct stream_message *m)
     const uint64_t withheld = h->shard->delivery->kept_from_api;
     struct pacing *pacing = &h->shard->delivery->pacing;
     pacing->pause = 0;
-    const bool has_copy = hosted_mqtt_republished(h, m);
+    const bool has_copy = mqtt_hooks.node.copy_republished(h, m);
     if (m->reply.len > 0 && m->subject.ptr[0] == '$')
         return; /* This was only the copy for MQTT's sessions. */
     js_shard_send(

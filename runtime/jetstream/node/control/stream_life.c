@@ -8,7 +8,6 @@
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/control/dormancy.h"
 #include "jetstream/node/hosted/hosted.h"
-#include "jetstream/node/hosted/hosted_mqtt.h"
 #include "store/dispose.h"
 #include "store/mem_store.h"
 #include "store/sync_mode.h"
@@ -171,7 +170,7 @@ bool hosted_stream_prepare(struct hosted_stream *h, const struct stream_config *
                 .ptr;
     if (h->engine == NULL || (c->storage == STORE_FILE && h->dir == NULL))
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
-    hosted_queues_open(h);
+    mqtt_hooks.node.open(h);
     return hosted_stream_subscribe(h) || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
@@ -253,7 +252,7 @@ static void begin_close(struct hosted_stream *h, bool destroy)
     hosted_source_close(h);
     js_unsubscribe(&h->box, h->account, h->subs.subjects, h->subs.count);
     js_unsubscribe(&h->box, h->account, h->subs.direct, 2);
-    js_unsubscribe(&h->box, h->account, &h->subs.copied, 1);
+    js_unsubscribe(&h->box, h->account, &h->mqtt.copied, 1);
     (void)hosted_redrive_listen(h, false, HOSTED_TAG_REDRIVE); /* unsubscribing cannot fail */
     hosted_consumers_drop_prepared(h);
     if (destroy && hosted_stream_is_open(h) && h->dir != NULL && h->shard->node->clustered == NULL)
@@ -304,9 +303,7 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     else if (store != NULL)
         rc = destroy ? store_dispose(store, h->shard->loop->el) : store_close(store, js_shard_wall(h->shard));
     storage_unplug(h->shard->host.port);
-    hosted_queues_close(h);
-    table_free_items(&h->ingest.publishers.numbers);
-    h->ingest.publishers = (struct hosted_publishers){.led_since = 0};
+    mqtt_hooks.node.close(h);
     stream_free(h->engine);
     h->engine = NULL;
     hosted_stream_set_state(h, HOSTED_STREAM_CLOSED);

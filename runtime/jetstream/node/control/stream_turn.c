@@ -1,10 +1,8 @@
 /* The turns of a hosted stream, and the messages in its queue (control.h). */
 #include "delivery/msg_trace.h"
-#include "jetstream/stream/mqtt_copies.h"
 #include "jetstream/node/consumers/consumer_replica.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/hosted/hosted.h"
-#include "jetstream/node/hosted/hosted_mqtt.h"
 #include "jetstream/node/hosted/hosted_problems.h"
 #include "store/file_store.h"
 #include "jetstream/stream/headers.h"
@@ -82,7 +80,7 @@ void hosted_stream_run(struct hosted_stream *h)
     storage_unplug(h->shard->host.port);
     if (h->latency.began != 0)
         hosted_latency_check(h);
-    hosted_queues_turn(h, now);
+    mqtt_hooks.node.turn(h, now);
     hosted_checkpoint_turn(h, now);
     note_only_messages(h);
     if (hosted_stream_leads(h))
@@ -147,6 +145,15 @@ static void prefetch_subjects(struct hosted_stream *h, const struct internal_msg
         store_prefetch(s, subjects, count);
 }
 
+static bool publish(struct hosted_stream *h, struct stream_publish *p, const struct internal_msg *l,
+                    int64_t now)
+{
+    if (l->traced != NULL)
+        return js_trace_publish(h, p, l->traced, now);
+    return l->hdr.len > 0 || stream_kind_is_reserved(h->kind) ? mqtt_hooks.node.publish(h, p, now)
+                                                              : stream_publish(h->engine, p, now);
+}
+
 bool hosted_stream_serve(struct hosted_stream *h, const struct internal_msg *l)
 {
     if (!stream_ready(h->engine) || replica_is_leaving(h) || h->awaits_table ||
@@ -163,11 +170,9 @@ bool hosted_stream_serve(struct hosted_stream *h, const struct internal_msg *l)
         } else if (!replica_get(h, &m)) {
             return false;
         }
-    } else if (l->tag == HOSTED_TAG_QUEUES) {
-        if (!stream_keeps_up(h->engine, m.data.len) || !hosted_queues_take(h, l, now))
+    } else if (l->tag == HOSTED_TAG_QUEUES || l->tag == HOSTED_TAG_COPIED) {
+        if (!mqtt_hooks.node.serve(h, l, now))
             return false;
-    } else if (l->tag == HOSTED_TAG_COPIED) {
-        stream_confirm_mqtt_copy(h->engine, &m);
     } else if (l->tag == HOSTED_TAG_REDRIVE) {
         if (!hosted_redrive_take(h, &m, now))
             return false;
@@ -178,7 +183,7 @@ bool hosted_stream_serve(struct hosted_stream *h, const struct internal_msg *l)
         const struct internal_msg *next = m.hdr.len > 0 ? mailbox_peek(&h->box.mail, 0) : NULL;
         if (next != NULL)
             stream_prefetch_id(h->engine, next->hdr);
-        if (l->traced != NULL ? !js_trace_publish(h, &p, l->traced, now) : !hosted_mqtt_publish(h, &p, now))
+        if (!publish(h, &p, l, now))
             return false;
     }
     hosted_stream_wake(h);

@@ -146,7 +146,7 @@ struct js_outgoing {
     slice data;
     /* The message is a request. Only then may it reach the JetStream API. */
     bool calls_api;
-    bool has_mqtt_copy; /* MQTT sessions get the message from their store (delivery/mqtt_copy.h). */
+    bool has_mqtt_copy; /* MQTT sessions get the message from their store (mqtt/delivery/copy.h). */
     bool may_retry;     /* a subscriber with a full outbox may refuse it for now */
     const struct origin_client *client; /* the requester, for service imports; or NULL */
     const struct account *after;        /* see struct origin; or NULL */

@@ -6,12 +6,6 @@
  *   plain_data.c         warnings of readable data        dormant.c      what waits for JetStream
  *   hosted_latency.c     the time until an ack
  *
- * MQTT's files have their interface in hosted_mqtt.h:
- *
- *   hosted_mqtt.c        the queues of the sessions       hosted_capture.c  captured messages
- *   hosted_forward.c     other domains and accounts       forward_topics.c  their subjects here
- *   forward_responses.c  the responses among those
- *
  * Owner thread: the stream's loop, unless a comment names another.
  *
  * Tests: test_cluster_usage, test_mqtt_quotas, test_stream_copies */

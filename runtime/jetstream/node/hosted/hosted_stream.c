@@ -4,7 +4,6 @@
 #include "jetstream/config/effects.h"
 #include "jetstream/config/stream_store.h"
 #include "jetstream/node/hosted/hosted.h"
-#include "jetstream/node/hosted/hosted_mqtt.h"
 
 #include <midge/headers.h>
 
@@ -165,9 +164,7 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
     h->subs.count = count;
     atomic_store(&h->ingest.is_silent, c->no_ack);
     atomic_store(&h->ingest.accepts, leads);
-    if (!leads)
-        js_unsubscribe(&h->box, h->account, &h->subs.copied, 1);
-    ok = hosted_queues_listen(h, leads, HOSTED_TAG_QUEUES) && ok;
+    ok = mqtt_hooks.node.listen(h, leads) && ok;
     ok = hosted_redrive_listen(h, leads, HOSTED_TAG_REDRIVE) && ok;
     if (c->allow_direct && !h->role.leaves_gets && (h->replica == NULL || hosted_stream_is_open(h)))
         return hosted_direct_subscribe(h, &h->box, h->subs.direct, slice_str(h->name), HOSTED_TAG_DIRECT) &&
@@ -222,7 +219,7 @@ void hosted_stream_reload(struct hosted_stream *h)
                     h->name);
     }
     hosted_source_reload(h);
-    if (h->queues != NULL) /* Its next turn follows the new imports. */
+    if (h->mqtt.queues != NULL) /* Its next turn follows the new imports. */
         hosted_stream_wake(h);
 }
 

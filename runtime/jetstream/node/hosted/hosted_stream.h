@@ -14,11 +14,11 @@
 #ifndef JETSTREAM_NODE_HOSTED_STREAM_H
 #define JETSTREAM_NODE_HOSTED_STREAM_H
 
-#include "jetstream/mqtt_queues/retained_fence.h"
 #include "jetstream/node/core/waiter.h"
 #include "jetstream/stream/batch_limits.h"
 #include "jetstream/stream/direct_stale.h"
 #include "jetstream/stream/stream.h"
+#include "mqtt/hooks.h"
 
 /* How long a group may lack a leader before requests get an error, while a quorum is online. */
 #define HOSTED_LEADERLESS_NS (10 * NS_PER_SECOND)
@@ -73,11 +73,6 @@ struct hosted_ingest {
     _Atomic int64_t republish_cost, republish_cost_until;
     struct msg_trace_part *traced; /* The trace part of the message that is being published, or NULL. */
     bool ignores_own; /* The stream's loop is publishing a message that the stream already has. */
-    /* The last message of each MQTT publisher under this leadership (hosted_capture.c). */
-    struct hosted_publishers {
-        struct table numbers;
-        int64_t led_since, sweep_at;
-    } publishers;
 };
 
 /* Times the confirmation of one publish for each scan of problems (view_streams.c). */
@@ -119,7 +114,6 @@ struct hosted_subs {
     struct sub *direct[2];
     struct sub *redrives; /* in the account `redrives_in`, or NULL */
     struct account *redrives_in;
-    struct sub *copied; /* for the replies to its MQTT copies (stream/mqtt_copies.h), from the first one on */
 };
 
 /* quota.c */
@@ -198,8 +192,7 @@ struct hosted_stream {
     struct hosted_latency latency;
     int64_t withheld_at;          /* monotonic: when a republished message was last kept from the API; or 0 */
     struct hosted_source *source; /* NULL unless it runs a mirror or sources here */
-    struct hosted_queues *queues; /* NULL unless it is $MQTT_msgs; hosted_mqtt.c */
-    struct retained_fence fence;  /* Only $MQTT_rmsgs uses it. */
+    struct mqtt_hosted mqtt;
 
     /* The state of the layers above this directory. */
     struct replica *replica; /* NULL for an R1 stream */

@@ -4,7 +4,6 @@
 #include "delivery/msg_trace.h"
 #include "delivery/run.h"
 #include "jetstream/node/hosted/hosted.h"
-#include "jetstream/node/hosted/hosted_mqtt.h"
 #include "jetstream/stream/backpressure.h"
 
 /* The pacing of publishers (delivery/pacing.h) depends on how full the stream's queue is, or the room that
@@ -146,10 +145,9 @@ static void subtract_from_queue_size(struct hosted_stream *h, size_t size)
     memory_budget_follow(budget_of(h), MEMORY_QUEUES, (int64_t)before, (int64_t)(before - size));
 }
 
-static bool accepts(struct hosted_stream *h, slice hdr)
+static bool accepts(const struct hosted_stream *h)
 {
-    return atomic_load_explicit(&h->ingest.accepts, memory_order_relaxed) &&
-           !(stream_kind_is_reserved(h->kind) && hosted_is_staged_elsewhere(h, hdr));
+    return atomic_load_explicit(&h->ingest.accepts, memory_order_relaxed);
 }
 
 static bool post_unvouched(struct hosted_stream *h, struct delivery *d, struct origin *from,
@@ -158,7 +156,7 @@ static bool post_unvouched(struct hosted_stream *h, struct delivery *d, struct o
     struct message marked = *m;
     struct message_sizes sizes;
     SCOPED_BUF hdr = {0};
-    marked.hdr = hosted_mqtt_mark_unvouched(m->hdr, &hdr);
+    marked.hdr = mqtt_hooks.node.mark(m->hdr, &hdr);
     marked.body = NULL; /* The shared body still has the old headers. */
     message_sizes(&marked, &sizes);
     const bool taken = !hdr.failed && post(h, d, from, &marked);
@@ -171,16 +169,21 @@ static inline enum delivery_verdict enqueue(struct delivery_service *ingress, st
 {
     struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingest.service);
     const struct js_node_options *o = &h->shard->node->options;
-    if (!accepts(h, m->hdr) ||
-        (stream_kind_is_reserved(h->kind) && d == h->shard->delivery && h->ingest.ignores_own))
+    if (!accepts(h))
         return DELIVERY_NO;
+    bool marks = false;
+    if (stream_kind_is_reserved(h->kind)) {
+        const enum mqtt_ingress verdict = mqtt_hooks.node.screen(h, d, from, m);
+        if (verdict == MQTT_INGRESS_IGNORE || (d == h->shard->delivery && h->ingest.ignores_own))
+            return DELIVERY_NO;
+        marks = verdict == MQTT_INGRESS_MARK;
+    }
     slice reply = m->reply;
     if (from->capture != NULL && !from->imported && d->account == h->account) {
         m->reply = from->capture->reply;
         from->capture->was_taken = true;
     }
-    const bool marks = stream_kind_is_reserved(h->kind) && hosted_mqtt_is_unvouched(h, d, from, m);
-    size_t size = size_of(m) + (marks ? hosted_mqtt_mark_size : 0),
+    size_t size = size_of(m) + (marks ? sizeof MQTT_UNVOUCHED_LINE - 1 : 0),
            msgs = atomic_load_explicit(&h->ingest.waiting, memory_order_relaxed),
            bytes = atomic_load_explicit(&h->ingest.waiting_bytes, memory_order_relaxed);
     bool too_many = msgs >= o->max_buffered_msgs;
@@ -223,7 +226,7 @@ static bool takes_runs(struct delivery_service *ingress)
 {
     struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingest.service);
     const struct js_node_options *o = &h->shard->node->options;
-    return !stream_kind_is_reserved(h->kind) && accepts(h, SLICE_EMPTY) &&
+    return !stream_kind_is_reserved(h->kind) && accepts(h) &&
            h->ingest.waiting + RUN_MESSAGES_MAX < o->max_buffered_msgs / 2 &&
            h->ingest.waiting_bytes + RUN_BYTES_MAX < o->max_buffered_size / 2 &&
            shared_fill(h, h->ingest.waiting_bytes) < FULL / 2;

@@ -1,6 +1,5 @@
 #include "base/memory_budget.h"
 #include "jetstream/node/hosted/hosted.h"
-#include "jetstream/node/hosted/hosted_mqtt.h"
 #include "jetstream/stream/backpressure.h"
 
 /* How far MQTT's streams may exceed the server's storage limit. It is generous, because the last message and
@@ -65,13 +64,13 @@ static bool server_has_room(void *ctx, bool replaces)
     int64_t limit = limit_of(n, memory), used = usage_of(n, memory);
     /* MQTT's other streams have their own rules for a full server, which let clients log in and make room. */
     if (h->quota.replicas_at_limit && !replaces &&
-        (h->queues != NULL || !stream_traits(h->engine)->has_own_quota))
+        (h->mqtt.queues != NULL || !stream_traits(h->engine)->has_own_quota))
         return false;
     bool in_margin = replaces && memory_budget_pressure(n->options.env->memory) < MEMORY_EXHAUSTED;
     if (is_within(n, memory, used, limit))
-        return (!memory || in_margin || fits_in_memory(h, 0)) && hosted_queues_admit(h);
-    int64_t overdraft = hosted_mqtt_overdraft(h, limit, SERVER_OVERDRAFT);
-    if (used - limit < overdraft || hosted_mqtt_fits_overdraft(h, 0, overdraft))
+        return (!memory || in_margin || fits_in_memory(h, 0)) &&
+               (h->mqtt.queues == NULL || mqtt_hooks.node.queues_admit(h));
+    if (used - limit < mqtt_hooks.node.overdraft(h, 0, limit, SERVER_OVERDRAFT))
         return true;
     if (may_log(h, &n->limit_logged))
         log_err(n->options.log, "JetStream %s resource limits exceeded for server (%s is %lld bytes)",
@@ -174,8 +173,8 @@ static enum js_error check_overdraft(struct hosted_stream *h, int64_t bytes)
     uint64_t limit;
     (void)account_usage_room(u, follow_tier(h), kind, &limit);
     int64_t most = limit / 10 < STREAM_OVERDRAFT ? (int64_t)limit / 10 : STREAM_OVERDRAFT;
-    int64_t overdraft = hosted_mqtt_overdraft(h, (int64_t)limit, most);
-    if (hosted_mqtt_fits_overdraft(h, bytes, overdraft))
+    int64_t overdraft = mqtt_hooks.node.overdraft(h, bytes, (int64_t)limit, most);
+    if (overdraft == INT64_MAX)
         return JS_OK;
     return account_usage_check_overdraft(u, follow_tier(h), kind, (uint64_t)bytes, (uint64_t)overdraft);
 }

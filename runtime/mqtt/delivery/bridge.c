@@ -1,0 +1,134 @@
+#include "mqtt/delivery/bridge.h"
+
+#include <stdio.h>
+
+/* ---- offers ---- */
+
+/* Returns the subscription by which a server offers the group's bridge, or NULL. A leaf connection
+ * accepts an offer only from a part of this side's JetStream. */
+static const struct sub *offer_of(const struct sublist_group *g, slice subject)
+{
+    for (uint32_t i = 0; g->queue.len >= MQTT_BRIDGE_NAME + MQTT_NAME_HASH && i < g->count; i++) {
+        const struct sub *s = g->members[i];
+        if (delivery_kind(s) >= DELIVERY_SERVICE && slice_eq(sub_subject(s), subject))
+            return s;
+    }
+    return NULL;
+}
+
+static bool is_preferred(const struct mqtt_bridge *b, const struct mqtt_bridge *to)
+{
+    if (to->name[0] == '\0')
+        return true;
+    const bool is_same_hub = memcmp(b->name, to->name, MQTT_NAME_HASH) == 0;
+    const int sites = memcmp(b->site, to->site, sizeof b->site);
+    if (is_same_hub && sites != 0) /* Every leader must use the same queue. */
+        return sites < 0;
+    if (is_same_hub && b->is_local != to->is_local)
+        return b->is_local;
+    return memcmp(b->name, to->name, MQTT_BRIDGE_NAME) < 0;
+}
+
+/* Returns the preferred bridge to this hub, or with `is_after` to the next higher one. */
+static struct mqtt_bridge find(struct delivery *d, struct account *a, const char own[MQTT_NAME_HASH],
+                               const char hub[MQTT_NAME_HASH], bool is_after)
+{
+    char subject[sizeof MQTT_BRIDGES + MQTT_NAME_HASH];
+    struct mqtt_bridge best = {.is_local = false};
+    snprintf(subject, sizeof subject, MQTT_BRIDGES "%.8s", own);
+    const struct sublist_result *r = delivery_match(d, a, slice_str(subject));
+    for (uint32_t i = 0; i < r->group_count; i++) {
+        const struct sub *offer = offer_of(&r->groups[i], slice_str(subject));
+        if (offer == NULL)
+            continue;
+        struct mqtt_bridge b = {.is_local = delivery_kind(offer) == DELIVERY_SERVICE};
+        memcpy(b.name, r->groups[i].queue.ptr, sizeof b.name);
+        memcpy(b.site, r->groups[i].queue.ptr + sizeof b.name, sizeof b.site);
+        const slice cluster =
+            slice_first(slice_from(r->groups[i].queue, sizeof b.name + sizeof b.site), sizeof b.cluster - 1);
+        memcpy(b.cluster, slice_ptr(cluster), cluster.len);
+        const int order = memcmp(b.name, hub, MQTT_NAME_HASH);
+        if ((is_after ? order > 0 : order == 0) && is_preferred(&b, &best))
+            best = b;
+    }
+    return best;
+}
+
+struct mqtt_bridge mqtt_bridge_to(struct delivery *d, struct account *a, const char own[MQTT_NAME_HASH],
+                                  const char hub[MQTT_NAME_HASH])
+{
+    return find(d, a, own, hub, false);
+}
+
+bool mqtt_bridge_next_hub(struct delivery *d, struct account *a, const char own[MQTT_NAME_HASH],
+                          char hub[MQTT_NAME_HASH])
+{
+    const struct mqtt_bridge next = find(d, a, own, hub, true);
+    memcpy(hub, next.name, MQTT_NAME_HASH);
+    return next.name[0] != '\0';
+}
+
+/* ---- subjects ---- */
+
+static slice token_of(enum mqtt_bridge_way way)
+{
+    return way == MQTT_BRIDGE_IN ? SLICE_LIT("_in.") : SLICE_LIT("_out.");
+}
+
+/* Returns the length of "$MQTT.<kind>.", or 0 if the subject does not begin like that. */
+static size_t head_length(slice subject)
+{
+    const slice prefix = SLICE_LIT("$MQTT.");
+    const uint8_t *dot = slice_starts(subject, prefix)
+                             ? memchr(subject.ptr + prefix.len, '.', subject.len - prefix.len)
+                             : NULL;
+    return dot != NULL ? (size_t)(dot - subject.ptr) + 1 : 0;
+}
+
+slice mqtt_bridge_wrap(slice subject, enum mqtt_bridge_way way, const char name[MQTT_BRIDGE_NAME],
+                       char out[MQTT_BRIDGE_SUBJECT_MAX])
+{
+    const size_t head = head_length(subject);
+    struct codec_out text = codec_out_on(out, MQTT_BRIDGE_SUBJECT_MAX);
+    codec_out_put(&text, slice_first(subject, head));
+    codec_out_put(&text, token_of(way));
+    codec_out_put(&text, slice_make(name, MQTT_BRIDGE_NAME));
+    codec_out_byte(&text, '.');
+    codec_out_put(&text, slice_from(subject, head));
+    return head > 0 && codec_out_ok(&text) ? codec_out_slice(&text) : SLICE_EMPTY;
+}
+
+slice mqtt_bridge_of(slice subject, enum mqtt_bridge_way way)
+{
+    const size_t head = head_length(subject);
+    const slice rest = slice_from(subject, head + token_of(way).len);
+    const bool is_wrapped = head > 0 && subject.len <= MQTT_BRIDGE_SUBJECT_MAX &&
+                            slice_starts(slice_from(subject, head), token_of(way)) &&
+                            rest.len > MQTT_BRIDGE_NAME + 1 && rest.ptr[MQTT_BRIDGE_NAME] == '.';
+    return is_wrapped ? slice_first(rest, MQTT_BRIDGE_NAME) : SLICE_EMPTY;
+}
+
+slice mqtt_bridge_unwrap(slice subject, enum mqtt_bridge_way way, char out[MQTT_BRIDGE_SUBJECT_MAX])
+{
+    const size_t head = head_length(subject);
+    struct codec_out text = codec_out_on(out, MQTT_BRIDGE_SUBJECT_MAX);
+    if (mqtt_bridge_of(subject, way).len == 0)
+        return SLICE_EMPTY;
+    codec_out_put(&text, slice_first(subject, head));
+    codec_out_put(&text, slice_from(subject, head + token_of(way).len + MQTT_BRIDGE_NAME + 1));
+    return codec_out_slice(&text);
+}
+
+/* The last token of a follower's reply subject is the target that it follows, which may be an alias. */
+slice mqtt_followed_domain(slice subject, slice reply)
+{
+    const slice address = SLICE_LIT("$MQTT.queues.");
+    if (!slice_starts(subject, address) || !slice_starts(reply, SLICE_LIT("$MQTT.sub.")))
+        return SLICE_EMPTY;
+    const slice hash = slice_first(slice_from(subject, address.len), MQTT_NAME_HASH),
+                last = slice_from(reply, reply.len - MQTT_TARGET - 1);
+    return last.ptr[0] == '.' && last.ptr[1] == MQTT_TARGET_DOMAIN && hash.len == MQTT_NAME_HASH &&
+                   hash.ptr[0] != '_'
+               ? hash
+               : SLICE_EMPTY;
+}

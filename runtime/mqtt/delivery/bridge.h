@@ -1,0 +1,70 @@
+/* bridge.h: the way of the forwarding queues (forward.h) between a leaf cluster and its hub.
+ *
+ * A member of a leaf cluster passes nothing between its hub and its routes, and the leader of $MQTT_msgs may
+ * have no connection to that hub. So each member offers its connection as a *bridge* while the hub has such a
+ * leader (mqtt/leaf/bridge.c). The cluster's leader chooses one bridge for each hub, and both
+ * directions use it (mqtt/node/forward.c).
+ *
+ * A bridge's name is the hash of the hub's domain, and eight letters that tell its connection from others.
+ * The *site* is the hash by which the hub knows this side. It differs between the clusters of a super-cluster
+ * that has no domain, so the leader takes it from the bridge.
+ *
+ *   subject                            meaning
+ *   $MQTT.bridges.<domain's hash>      The queue group <name><site><cluster> on it offers a bridge.
+ *   $MQTT.<kind>._out.<name>.<rest>    The bridge sends it to the hub as $MQTT.<kind>.<rest>.
+ *   $MQTT.sub._in.<name>.<rest>        The bridge gets it from the hub, and publishes it as $MQTT.sub.<rest>.
+ *
+ * A hub without a domain gets an *alias* unless it is the account's first: the hash of its cluster's name, or
+ * of its own. The hub does not know that. So even a single server uses a bridge then, which readdresses the
+ * requests to the hub, and whose name tells the leader which hub is following.
+ *
+ * Offers and `_out` subjects also cross a connection that extends a hub's JetStream, so the leader may run in
+ * that hub (fabric/leaf/leaf_extension.c).
+ *
+ * A bridge also publishes the requests of the hub's follower in the cluster, with an `_out` reply subject.
+ *
+ * The functions that take a delivery run on its loop, online. The others are pure.
+ *
+ * Tests: test_mqtt_leaf_clusters */
+#ifndef MQTT_DELIVERY_BRIDGE_H
+#define MQTT_DELIVERY_BRIDGE_H
+
+#include "mqtt/delivery/forward.h"
+
+#define MQTT_BRIDGES "$MQTT.bridges."
+
+enum {
+    MQTT_BRIDGE_CLUSTER = 48,
+    MQTT_BRIDGE_SUBJECT_MAX = 96 /* bytes */
+};
+enum mqtt_bridge_way { MQTT_BRIDGE_OUT, MQTT_BRIDGE_IN };
+
+struct mqtt_bridge {
+    char name[MQTT_BRIDGE_NAME]; /* It begins with a zero byte if there is no bridge. */
+    char site[MQTT_NAME_HASH];
+    char cluster[MQTT_BRIDGE_CLUSTER]; /* The beginning of its cluster's name, for the label of the queue. */
+    bool is_local;                     /* The connection is this server's own. */
+};
+
+/* Returns the bridge to use for the hub with this hash: a local one, or else that with the lowest name. `own`
+ * is the hash of this side's domain. */
+struct mqtt_bridge mqtt_bridge_to(struct delivery *d, struct account *a, const char own[MQTT_NAME_HASH],
+                                  const char hub[MQTT_NAME_HASH]);
+/* Replaces `hub` by the next higher hash that a bridge leads to. Returns false if there is none. */
+bool mqtt_bridge_next_hub(struct delivery *d, struct account *a, const char own[MQTT_NAME_HASH],
+                          char hub[MQTT_NAME_HASH]);
+
+/* Writes the subject under which a bridge carries `subject`, and returns it. Returns an empty slice if the
+ * subject is too long, or has no kind and rest. */
+slice mqtt_bridge_wrap(slice subject, enum mqtt_bridge_way, const char name[MQTT_BRIDGE_NAME],
+                       char out[MQTT_BRIDGE_SUBJECT_MAX]);
+/* Returns the name of the bridge that carries the subject this way, or an empty slice. */
+slice mqtt_bridge_of(slice subject, enum mqtt_bridge_way);
+/* Reverses mqtt_bridge_wrap. Returns an empty slice if no bridge carries the subject this way. */
+slice mqtt_bridge_unwrap(slice subject, enum mqtt_bridge_way, char out[MQTT_BRIDGE_SUBJECT_MAX]);
+
+/* Returns the hash of the domain that the message is for, if it is a request of another domain's follower.
+ * Otherwise returns an empty slice. */
+slice mqtt_followed_domain(slice subject, slice reply);
+
+#endif

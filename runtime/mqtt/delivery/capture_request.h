@@ -1,0 +1,39 @@
+/* capture_request.h: carries an MQTT publisher's request for a PubAck to the stream that captures its
+ * message.
+ *
+ * Within a server the request travels in origin.capture, and the message has the reply subject that its
+ * subscribers are to see: its Response Topic, or none. Between servers the request takes the place of that
+ * reply subject, so that a stream on a Go server or an earlier release replies to it too:
+ *
+ *   $MQTT.JSA.<node>.C<attempt>.<ID, or "_">.MS.<struct queue_order>.<token>
+ *
+ * The request stays in the publisher's account and JetStream domain. The stream's leader gives the message
+ * the ID (mqtt/node/captured.c), so a repeat is stored once. A repeat reaches only streams.
+ *
+ * All functions run on the publisher's loop, keep nothing, and cannot fail.
+ *
+ * Tests: test_mqtt_captures, test_mqtt_sim */
+#ifndef MQTT_DELIVERY_CAPTURE_REQUEST_H
+#define MQTT_DELIVERY_CAPTURE_REQUEST_H
+
+#include "delivery/delivery.h"
+#include "mqtt/hooks.h"
+
+enum mqtt_attempt {
+    MQTT_ATTEMPT_FIRST = '0',
+    MQTT_ATTEMPT_REQUEST = '1', /* a first attempt whose Response Topic is the subscribers' reply subject */
+    MQTT_ATTEMPT_REPEAT = '2',
+};
+enum { MQTT_CAPTURE_ID = 16 /* characters */ };
+
+/* Returns whether the reply subject is such a request. Sets *id, which is empty if the message has none. */
+bool mqtt_capture_read(slice reply, slice *id);
+
+/* Implements the hook `receive`. */
+void mqtt_capture_receive(struct origin *from, struct message *m, struct mqtt_capture *room);
+
+/* Does what the peer's `send` does, for a message with from->capture. */
+bool mqtt_capture_send(struct delivery *d, struct origin *from, struct account *a,
+                       const struct delivery_frame *to, struct message *m);
+
+#endif

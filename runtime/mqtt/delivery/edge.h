@@ -1,0 +1,87 @@
+/* edge.h: the definitions that the MQTT code and the leaf connections share.
+ *
+ * An *edge server* is a single server with MQTT, a JetStream domain of its own and a hub, and without leaf
+ * nodes. It does not advertise the wide subscriptions of its MQTT streams (mqtt/leaf/domains.c). It has a
+ * *want* for each filter in use instead: a subscription that takes no messages itself, and only makes the hub
+ * send them over the leaf connection.
+ *
+ * A table of wants belongs to one loop, whose epoch reader is `r`. */
+#ifndef MQTT_DELIVERY_EDGE_H
+#define MQTT_DELIVERY_EDGE_H
+
+#include "delivery/delivery.h"
+#include "mqtt/hooks.h"
+
+/* The two ends of a leaf connection compare retained messages on "$MQTT.sync.<node>.<rest>"
+ * (mqtt/retained/sync.c). If the rest is the subject of a retained message, the connection's permissions are
+ * checked against that subject. */
+enum { MQTT_SYNC_PREFIX = sizeof MQTT_SYNC + 8 /* the length of "$MQTT.sync.<node>." */ };
+/* These begin the headers of a write that stays in its domain, and of one part of a large reply. The second
+ * goes on with the part's offset and the reply's size, in eight hex digits each. */
+#define MQTT_SYNCED_HEAD "NATS/1.0\r\nNmqtt-Synced:1\r\n"
+#define MQTT_PART_HEAD   "NATS/1.0\r\nNmqtt-Part:"
+
+struct mqtt_want {
+    struct table_item item; /* first; its key is the subject */
+    struct sub *subs[2];
+    /* The table's owner may use these two fields. They start as 0. */
+    int64_t used_at;
+    uint64_t serial;
+    uint8_t subject[];
+};
+
+/* Returns the want for a filter below "$MQTT.", which the first call creates. NULL if a subject is invalid.
+ */
+struct mqtt_want *mqtt_want(struct table *wants, struct account *a, struct epoch_reader *r, slice subject);
+/* Returns whether the subscription is that of a want in any table. */
+bool mqtt_is_want(const struct sub *sub);
+/* Ends and frees the wants that were last used before this time. */
+void mqtt_wants_expire(struct table *wants, struct account *a, struct epoch_reader *r, int64_t before);
+
+/* The PubAck of a peer's write, which a relay holds back until it has stored a copy of that message. */
+struct mqtt_held_ack {
+    slice publisher; /* the write's reply subject */
+    /* The outputs. The write gets the reply subject `instead`, unless that is empty. A write that is refused
+     * must be dropped, so that its publisher repeats it. */
+    slice instead;
+    bool is_refused;
+    char room[256];
+};
+
+/* A copy for a relay. */
+struct mqtt_relay_copy {
+    struct message message;
+    struct mqtt_held_ack *held; /* may be NULL */
+};
+
+/* Takes over stored messages that arrive on leaf connections, or that a stream republishes:
+ * mqtt/publish/relay.h. */
+struct mqtt_relay_hook {
+    struct delivery_service service; /* first */
+    /* [any loop] Returns NULL, or the message's new reply subject for the caller to free. `subject` is not
+     * mapped. */
+    char *(*offer)(struct mqtt_relay_hook *, const struct origin *from, slice subject,
+                   const struct message *m);
+    /* [any loop] Returns whether it will write this message of its own domain. A reply subject then gets a
+     * PubAck. */
+    bool (*write)(struct mqtt_relay_hook *, struct net_loop *, const struct mqtt_relay_copy *);
+};
+
+/* Adds the hook for the lifetime of the account. Its subscription makes leaf nodes, and no other servers,
+ * send the stored messages, even while their stream has no leader. A hook without `offer` sees none. Returns
+ * false if a subject is invalid. */
+bool mqtt_relay_hook_add(struct mqtt_relay_hook *, struct account *a, struct epoch_reader *r);
+/* Returns whether the subscription is that of a hook. */
+bool mqtt_is_relay_hook(const struct sub *sub);
+/* [loop] Returns whether the account has a hook. */
+bool mqtt_relay_exists(struct delivery *d, struct account *a);
+/* [loop] Calls `offer` if this is a stored message and the account has a hook. Otherwise returns NULL. */
+char *mqtt_relay_offer(struct delivery *d, const struct origin *from, struct account *a, slice subject,
+                       const struct message *m);
+/* [loop] Calls `write` for a message on a stored subject. Without a hook it calls
+ * `send` of DELIVERY_MQTT instead, without an origin and a frame, with the message of a struct
+ * mqtt_relay_copy. Returns false if neither has taken it. `held` may be NULL. */
+bool mqtt_relay_write(struct delivery *d, struct account *a, const struct message *m,
+                      struct mqtt_held_ack *held);
+
+#endif

@@ -1,0 +1,83 @@
+/* forward.h: what the delivery of messages must know about forwarding queues
+ * (mqtt/node/forward.c).
+ *
+ * The $MQTT_msgs of a neighbouring domain or of an importing account follows this account's through a queue.
+ * A stored message must then not reach it directly as well. The stream's leader says so with a *marker*, a
+ * subscription that takes no messages, and that the other servers of the domain see as interest:
+ *
+ *   $MQTT.forwarded.<target>.<writer>
+ *
+ * A target is a letter of enum mqtt_target and the hash of a name. For a domain, <writer> is the store in the
+ * reply subject of a publisher's write (struct queue_order). Otherwise, and without such a reply, it is "_".
+ *
+ * A *site* is a named leaf node or leaf cluster that has MQTT's streams but no domain. A hash of its name
+ * stands in for that of a domain, and it tells its peers so in the handshake. A cluster is a site only for
+ * its hubs.
+ *
+ * The functions run on the publisher's loop, online, and keep nothing.
+ *
+ * Tests: test_mqtt_forwarding */
+#ifndef MQTT_DELIVERY_FORWARD_H
+#define MQTT_DELIVERY_FORWARD_H
+
+#include "delivery/delivery.h"
+#include "mqtt/hooks.h"
+#include "store/format/bytes.h"
+
+#define MQTT_FORWARDED "$MQTT.forwarded."
+/* The leader of $MQTT_msgs announces itself on MQTT_HELLO, with the hash and the name of its domain. A leaf
+ * connection passes that on to the neighbouring domain as MQTT_DOMAINS and that domain's hash.
+ * Both have four tokens, like the requests to the queues, so that `*.*` and `*.*.*` do not match them. */
+#define MQTT_DOMAINS "$MQTT.domains.to."
+
+enum mqtt_target {
+    MQTT_TARGET_ACCOUNT = 'a',
+    MQTT_TARGET_DOMAIN = 'd',
+    MQTT_TARGET_FOLLOWED = 'f', /* a domain that this account's stream follows */
+    /* A domain whose queue is not new. Until then, the exchange of retained values brings it what was
+     * published before the first contact. */
+    MQTT_TARGET_KNOWN = 'k',
+    MQTT_TARGET_REPLICA = 'r', /* with MQTT_NO_HASH: a server of the cluster has a replica of the stream */
+};
+#define MQTT_NO_HASH "00000000"
+enum { MQTT_TARGET = 1 + MQTT_NAME_HASH, MQTT_MARKER_MAX = 40 /* bytes */ };
+
+#define MQTT_IMPORTED "Nmqtt-Imported"
+
+/* Writes the hash of a site, which differs from that of a domain with the same name. */
+void mqtt_site_hash(slice site, char out[MQTT_NAME_HASH]);
+
+struct mqtt_held_ack; /* edge.h */
+
+enum { MQTT_KEEPS_ID = 1, MQTT_KEEPS_REPLY = 2 };
+/* Appends the headers that a further stored copy takes over from a message, without the final empty line. */
+void mqtt_put_copy_lines(slice hdr, unsigned keeps, struct byte_buf *out);
+/* Has the account's relay (edge.h) store a copy of a live message, with this further header line. The
+ * reply subject becomes its Response Topic. Until the relay has started, the copy goes once to the leader of
+ * $MQTT_msgs. Returns whether either has taken it. Otherwise `tries_once` publishes it all the same. */
+bool mqtt_relay_live(struct delivery *d, struct account *a, const struct message *m, slice line,
+                     bool tries_once);
+
+/* Like mqtt_relay_live with one try, for the copy of a write whose reply subject is `held->publisher`. */
+bool mqtt_relay_stored(struct delivery *d, struct account *a, const struct message *m, slice line,
+                       struct mqtt_held_ack *held);
+
+/* Returns whether $MQTT_msgs has a leader on this side of the leaf links, or this server a relay for it. */
+bool mqtt_store_listens(struct delivery *d, struct account *a);
+/* The same, without the relay. */
+bool mqtt_store_has_leader(struct delivery *d, struct account *a);
+/* Returns whether that leader runs on this server. */
+bool mqtt_store_leads_here(struct delivery *d, struct account *a);
+
+/* Returns the letters of a write's reply subject that name its publisher and number. Each attempt has the
+ * same. Returns an empty slice if the subject has none. */
+slice mqtt_write_id(slice reply);
+/* Writes the subject of a marker, and returns it. `reply` is that of a write, and may be empty. */
+slice mqtt_marker(enum mqtt_target, const char hash[MQTT_NAME_HASH], slice reply, char out[MQTT_MARKER_MAX]);
+/* Returns whether the account has that marker. */
+bool mqtt_has_marker(struct delivery *d, struct account *a, enum mqtt_target, const char hash[MQTT_NAME_HASH],
+                     slice reply);
+/* Returns whether the stream of the account `to` follows that of `from`. */
+bool mqtt_is_followed(struct delivery *d, struct account *from, const struct account *to);
+
+#endif

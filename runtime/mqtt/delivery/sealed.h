@@ -1,0 +1,72 @@
+/* sealed.h: routes the responses to a stored MQTT request that crosses a service import.
+ *
+ * Such a request gets a *sealed* reply subject:
+ *
+ *   _R_.AAAAAA.RRRRRR.<hash of the requestor's account>.<struct sealed_reply, encrypted>
+ *
+ * A live response finds the pending response of the first three tokens, like any other (import.h). A stored
+ * one needs no memory of that server: the requestor's $MQTT_msgs takes it from a forwarding queue, and opens
+ * the last token (mqtt/node/forward_responses.c). The key is that stream's, so the responder can
+ * neither read nor change the Response Topic.
+ *
+ * A response without a stored copy, such as one of QoS 0, counts for the response type too. So it leaves a
+ * *note*, which gets one attempt. For a singleton that is the response's message ID in the requestor's
+ * stream. Otherwise it is a message for the forwarding queue, whose topic is the reply subject after a "$".
+ *
+ * The functions run on a loop, online, and keep nothing.
+ *
+ * Tests: test_mqtt_responses, test_mqtt_sim */
+#ifndef MQTT_DELIVERY_SEALED_H
+#define MQTT_DELIVERY_SEALED_H
+
+#include "account/answers.h"
+#include "delivery/delivery.h"
+#include "store/format/bytes.h"
+
+enum { SEALED_KEY = 32 /* bytes */, SEALED_ID = 16 /* characters */ };
+
+/* The message ID of a singleton's response begins with this, and ends with the ID of its reply subject.
+ * $MQTT_msgs knows that form (jetstream/stream/rules.c). */
+#define SEALED_ID_PREFIX "mqtt-response-"
+/* The payload of the note that ends a stream of responses. */
+#define SEALED_END "end"
+/* One note stands for the responses of this many ns. */
+#define SEALED_NOTE_SPAN NS_PER_SECOND
+
+struct sealed_reply {
+    int64_t deadline; /* for the first response, by the wall clock of the responder's stream */
+    int64_t threshold;
+    enum share_response response;
+    bool is_reversed; /* The requestor is the exporter, whose response has a Response Topic of its own. */
+    slice granted;    /* The import's subject in the exporting account. */
+    slice topic;      /* The Response Topic in the requestor's account. */
+};
+
+struct stored_request {
+    struct account *responder, *requestor;
+    struct sealed_reply reply;
+    const struct share_export *export; /* may be NULL */
+    const uint8_t *key;                /* the requestor's, for this responder; NULL: it is not known */
+    bool is_imported;                  /* The request has crossed a service import before. */
+};
+
+/* Appends the subject on which responses reach the request's topic. It appends nothing if that may be no
+ * reply subject. Without a key, and for a topic above 16 KiB, the subject is not sealed. */
+void import_reply_for_stored(struct delivery *d, const struct stored_request *, struct byte_buf *out);
+
+/* Returns the last token of a sealed reply subject, and otherwise an empty slice. The token's first SEALED_ID
+ * characters identify the request. */
+slice import_sealed_token(slice subject);
+/* Returns false unless the token was sealed with this key. The slices of `out` lie in `room`, which the
+ * caller frees, and which has `failed` set after an allocation failure. */
+bool import_open_sealed(slice token, const uint8_t key[SEALED_KEY], struct byte_buf *room,
+                        struct sealed_reply *out);
+/* Returns whether the import of such a reply subject still exists. */
+bool import_sealed_is_granted(const struct sealed_reply *, const struct account *responder,
+                              const struct account *requestor);
+
+/* Implements the hook `note_response`. */
+void import_note_unstored(struct delivery *d, struct account *responder, const struct answer *, slice subject,
+                          bool is_last);
+
+#endif

@@ -1,0 +1,57 @@
+#include "mqtt/hooks.h"
+
+#include "mqtt/delivery/capture_request.h"
+#include "mqtt/delivery/copy.h"
+#include "mqtt/delivery/forward.h"
+#include "mqtt/delivery/sealed.h"
+#include "mqtt/leaf/leaf.h"
+#include "mqtt/node/node.h"
+#include "mqtt/queues/wire.h"
+#include "mqtt/stream/stream.h"
+
+const struct mqtt_hooks mqtt_hooks = {
+    .delivery = {.send = mqtt_copy_send,
+                 .receive = mqtt_capture_receive,
+                 .is_followed = mqtt_is_followed,
+                 .copy_crosses_stream = mqtt_copy_crosses_stream,
+                 .copy_crosses_service = mqtt_copy_crosses_service,
+                 .sealed_token = import_sealed_token,
+                 .note_response = import_note_unstored},
+    .leaf = {.put_site = leaf_mqtt_put_site,
+             .take_site = leaf_mqtt_take_site,
+             .set_domain = leaf_mqtt_set_domain,
+             .has_cluster_site = leaf_mqtt_has_cluster_site,
+             .close = leaf_mqtt_close,
+             .interest_to_peer = leaf_mqtt_interest_to_peer,
+             .refuses_interest = leaf_mqtt_refuses_interest,
+             .note_interest = leaf_bridge_note_interest,
+             .send = leaf_mqtt_send,
+             .admit = leaf_mqtt_admit,
+             .divert = leaf_mqtt_divert,
+             .note_mapping = leaf_mqtt_note_mapping,
+             .publish = leaf_mqtt_publish},
+    .queues = {.forbids = queues_forbid_subject, .purge_filter = queues_purge_filter},
+    .stream = {.may_exceed_limit = mqtt_drain_admits,
+               .may_use_headroom = mqtt_drain_may_use_headroom,
+               .note_room = mqtt_drain_note_room,
+               .id_window = mqtt_id_window,
+               .refuse = mqtt_refuse,
+               .prepare_copy = mqtt_copies_prepare,
+               .republish = mqtt_republish,
+               .republish_duplicate = mqtt_republish_duplicate,
+               .turn = mqtt_copies_turn,
+               .close = mqtt_copies_close,
+               .free = mqtt_copies_free},
+    .node = {.open = hosted_queues_open,
+             .close = hosted_mqtt_close,
+             .listen = hosted_mqtt_listen,
+             .serve = hosted_mqtt_serve,
+             .turn = hosted_queues_turn,
+             .find_problems = hosted_queues_find_problems,
+             .screen = hosted_mqtt_screen,
+             .mark = hosted_mqtt_mark_unvouched,
+             .publish = hosted_mqtt_publish,
+             .copy_republished = hosted_mqtt_republished,
+             .queues_admit = hosted_queues_admit,
+             .overdraft = hosted_mqtt_overdraft},
+};

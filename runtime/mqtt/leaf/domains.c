@@ -1,0 +1,507 @@
+/* Knows the domain or site of a leaf connection's peer, and which of MQTT's interest and messages it gets. */
+#include "account/mapping.h"
+#include "account/share.h"
+#include "base/duration.h"
+#include "fabric/leaf/leaf_private.h"
+#include "mqtt/delivery/bridge.h"
+#include "mqtt/delivery/edge.h"
+#include "mqtt/leaf/leaf.h"
+#include "store/format/hash.h"
+
+#include <ctype.h>
+#include <midge/headers.h>
+#include <midge/subject.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define SITE_KEY    ",\"midge_mqtt_site\":\""
+#define STORE_KEY   ",\"midge_mqtt_store\":\""
+#define EXTENDS_KEY ",\"midge_mqtt_extends\":\""
+/* One of MQTT's requests to JetStream, without "$JS." and a domain. */
+#define SESSIONS_INFO "API.STREAM.INFO.$MQTT_sess"
+
+/* The subjects of an edge server's streams, and of the PubAcks that show a takeover. */
+static const char *const wide_subjects[] = {"$MQTT.msgs.>", "$MQTT.rmsgs.>", "$MQTT.qos2.in.>", "$MQTT.out.>",
+                                            "$MQTT.JSA.*.SP.*.*"};
+
+/* Returns whether another account imports the subject. The interest may then be that of a stream in the
+ * importing account, whose wants (mqtt/delivery/edge.h) do not reach this one. */
+static bool is_imported(const struct leaf *f, slice subject)
+{
+    const struct accounts *all = accounts_now(f->link.params->accounts);
+    const struct account *a;
+    for (size_t i = 0; (a = accounts_at(all, i)) != NULL; i++) {
+        const struct share *share = account_share(a);
+        for (size_t k = 0; share != NULL && k < share->stream_count; k++) {
+            const struct stream_import *im = share->streams[k].import;
+            if (im->exporter == f->principal.account && codec_subject_subset(subject, im->subject))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* ---- sites ---- */
+
+/* Such an account uses the streams of another server. */
+static bool maps_api(const struct account *a)
+{
+    const struct share *share = account_share(a);
+    return share != NULL && share->mappings != NULL &&
+           account_mappings_kind(share->mappings, SLICE_LIT("$JS." SESSIONS_INFO)) != MAPPING_KEEPS;
+}
+
+static bool uses_own_streams(const struct leaf *f)
+{
+    const struct leaf_options *o = &leaf_nodes_of(f)->options;
+    for (size_t i = 0; i < o->redirected_account_count; i++) {
+        if (slice_eq(o->redirected_accounts[i], f->principal.account->name))
+            return false;
+    }
+    return (o->mqtt_domain.len == 0 || slice_eq(o->mqtt_domain, o->info.domain)) &&
+           !maps_api(f->principal.account);
+}
+
+static bool is_site(const struct leaf *f)
+{
+    const struct leaf_options *o = &leaf_nodes_of(f)->options;
+    return (o->mqtt_site ||
+            (o->mqtt_cluster_site && f->link.dial != NULL && f->link.peer.spoke && !f->is_extension)) &&
+           uses_own_streams(f);
+}
+
+/* A single server announces its own name as that of its cluster. */
+bool leaf_mqtt_has_cluster_site(const struct leaf *f)
+{
+    return (leaf_nodes_of(f)->options.mqtt_cluster_site && is_site(f)) ||
+           (f->link.dial == NULL && f->mqtt.site != 0 && f->cluster[0] != '\0' &&
+            strcmp(f->cluster, f->name) != 0);
+}
+
+void leaf_mqtt_get_own_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
+{
+    const struct leaf_options *o = &leaf_nodes_of(f)->options;
+    if (is_site(f))
+        mqtt_site_hash(o->mqtt_site ? o->info.server_name : o->cluster, hash);
+    else
+        hash_name8(o->info.domain, hash);
+}
+
+/* Returns the domain to which the account maps MQTT's requests, or an empty slice. It lies in `out`. */
+static slice mapped_domain_of(const struct account *a, struct codec_out *out)
+{
+    slice token, domain;
+    if (!maps_api(a) ||
+        account_mappings_apply(account_share(a)->mappings, SLICE_LIT("$JS." SESSIONS_INFO), 0, out) !=
+            MAPPING_DONE ||
+        !codec_out_ok(out))
+        return SLICE_EMPTY;
+    slice rest = codec_out_slice(out);
+    return codec_subject_token(&rest, &token) && slice_eq_str(token, "$JS") &&
+                   codec_subject_token(&rest, &domain) && slice_eq_str(rest, SESSIONS_INFO)
+               ? domain
+               : SLICE_EMPTY;
+}
+
+/* Returns whether another server has the sessions of this one's MQTT clients, and then writes the hash of its
+ * domain. An empty default_js_domain stands for a hub without a domain. */
+static bool get_remote_store(const struct leaf *f, char hash[MQTT_NAME_HASH])
+{
+    const struct leaf_options *o = &leaf_nodes_of(f)->options;
+    SCOPED_OUT mapped = {.grow = array_grow_out};
+    slice domain = o->mqtt_domain;
+    bool is_open = false;
+    for (size_t i = 0; i < o->redirected_account_count; i++) {
+        if (!slice_eq(o->redirected_accounts[i], f->principal.account->name))
+            continue;
+        is_open = o->redirected_domains[i].len == 0;
+        domain = is_open ? domain : o->redirected_domains[i];
+    }
+    if (domain.len == 0)
+        domain = mapped_domain_of(f->principal.account, &mapped);
+    const bool is_remote = domain.len > 0 ? !slice_eq(domain, o->info.domain) : is_open;
+    hash_name8(domain, hash);
+    return o->serves_mqtt && is_remote;
+}
+
+static void put_hash(struct codec_out *out, const char *key, const char hash[MQTT_NAME_HASH])
+{
+    if (!codec_out_ok(out))
+        return;
+    out->len -= sizeof "}\r\n" - 1;
+    codec_out_put(out, slice_str(key));
+    codec_out_put(out, slice_make(hash, MQTT_NAME_HASH));
+    codec_out_put(out, SLICE_LIT("\"}\r\n"));
+}
+
+/* Returns the hash after this key, or 0. */
+static uint64_t take_hash(slice json, const char *key)
+{
+    const uint8_t *at = memmem(json.ptr, json.len, key, strlen(key));
+    const slice rest = at != NULL ? slice_from(json, (size_t)(at - json.ptr) + strlen(key)) : SLICE_EMPTY;
+    size_t n = 0;
+    while (n < rest.len && isalnum(rest.ptr[n]))
+        n++;
+    return n == MQTT_NAME_HASH ? get_u64(rest.ptr) : 0;
+}
+
+void leaf_mqtt_put_site(const struct leaf *f, struct codec_out *out)
+{
+    char hash[MQTT_NAME_HASH];
+    if (is_site(f)) {
+        leaf_mqtt_get_own_hash(f, hash);
+        put_hash(out, SITE_KEY, hash);
+    } else if (f->link.dial != NULL && f->link.peer.spoke && get_remote_store(f, hash)) {
+        put_hash(out, STORE_KEY, hash);
+    }
+    hash_name8(leaf_nodes_of(f)->options.info.domain, hash);
+    if (f->link.dial != NULL && f->is_extension)
+        put_hash(out, EXTENDS_KEY, hash);
+}
+
+void leaf_mqtt_take_site(struct leaf *f, slice json)
+{
+    char own[MQTT_NAME_HASH];
+    const uint64_t site = take_hash(json, SITE_KEY);
+    if (site != 0)
+        f->mqtt.site = site;
+    hash_name8(leaf_nodes_of(f)->options.info.domain, own);
+    f->mqtt.is_guest = take_hash(json, STORE_KEY) == get_u64((const uint8_t *)own);
+    if (f->link.dial == NULL)
+        f->is_extension = take_hash(json, EXTENDS_KEY) == get_u64((const uint8_t *)own);
+}
+
+static bool has_site(const struct leaf *f)
+{
+    return f->mqtt.site != 0 || is_site(f);
+}
+
+static bool shares_domain(const struct leaf *f)
+{
+    return leaf_rules_same_domain(leaf_rules_of(f)) && !has_site(f);
+}
+
+/* Returns whether the message is a session record, a session's request to its queue, a staged message or a
+ * PubAck of a store without a domain. Another such store would take it for its own. */
+static bool is_state_without_domain(const struct message *m)
+{
+    char none[MQTT_NAME_HASH];
+    slice domain;
+    if (!slice_starts(m->subject, SLICE_LIT("$MQTT.")))
+        return false;
+    hash_name8(SLICE_EMPTY, none);
+    if (slice_starts(m->subject, SLICE_LIT("$MQTT.queues.")))
+        return slice_starts(slice_from(m->subject, sizeof "$MQTT.queues." - 1),
+                            slice_make(none, sizeof none));
+    if (slice_starts(m->subject, SLICE_LIT("$MQTT.qos2.in.")))
+        return !codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nmqtt-Domain"), &domain) ||
+               slice_eq(domain, slice_make(none, sizeof none));
+    if (codec_subject_matches(SLICE_LIT("$MQTT.JSA.*.SP.>"), m->subject) ||
+        codec_subject_matches(SLICE_LIT("$MQTT.JSA.*.MS.>"), m->subject) ||
+        codec_subject_matches(SLICE_LIT("$MQTT.JSA.*.MM.>"), m->subject))
+        return slice_starts(m->data, SLICE_LIT("{\"stream\"")) &&
+               memmem(m->data.ptr, m->data.len, "\"domain\"", sizeof "\"domain\"" - 1) == NULL;
+    return codec_subject_matches(SLICE_LIT("$MQTT.sess.*"), m->subject) ||
+           slice_starts(m->subject, SLICE_LIT("$MQTT.sess.$share."));
+}
+
+/* ---- forwarding queues ---- */
+
+/* Returns the name that tells a hub without a domain from the account's other hubs, or an empty slice. The
+ * first hub needs none, and so keeps its queue if it is renamed or a remote is appended. */
+static slice alias_of(const struct leaf *f, slice domain)
+{
+    const char *name = f->cluster[0] != '\0' ? f->cluster : f->name;
+    const bool needs_one = f->link.dial != NULL && ((const struct leaf_dial *)f->link.dial)->is_further_hub &&
+                           domain.len == 0 && f->mqtt.site == 0;
+    return needs_one && strcmp(name, f->server_id) != 0 ? slice_str(name) : SLICE_EMPTY;
+}
+
+/* Other leaf nodes without a domain would share one queue. */
+void leaf_mqtt_set_domain(struct leaf *f, slice domain)
+{
+    const struct leaf_options *o = &leaf_nodes_of(f)->options;
+    char own[MQTT_NAME_HASH], hash[MQTT_NAME_HASH];
+    leaf_mqtt_get_own_hash(f, own);
+    if (leaf_rules_of(f) != NULL) /* A later INFO changes only the permissions. */
+        return;
+    const slice alias = alias_of(f, domain);
+    if (alias.len > 0)
+        mqtt_site_hash(alias, hash);
+    else
+        hash_name8(domain, hash);
+    const uint64_t peer = f->mqtt.site != 0 ? f->mqtt.site : get_u64((const uint8_t *)hash);
+    const bool dialler_has_name =
+        f->link.dial != NULL ? is_site(f) || o->info.domain.len > 0 : f->mqtt.site != 0 || domain.len > 0;
+    f->mqtt.neighbour = dialler_has_name && peer != get_u64((const uint8_t *)own) ? peer : 0;
+    f->mqtt.has_alias = f->mqtt.neighbour != 0 && alias.len > 0;
+}
+
+bool leaf_mqtt_get_neighbour(const struct leaf *f, char hash[MQTT_NAME_HASH])
+{
+    put_u64((uint8_t *)hash, f->mqtt.neighbour);
+    return hash[0] != '\0';
+}
+
+bool leaf_mqtt_get_address(const struct leaf *f, char hash[MQTT_NAME_HASH])
+{
+    if (!f->mqtt.has_alias)
+        return leaf_mqtt_get_neighbour(f, hash);
+    hash_name8(SLICE_EMPTY, hash);
+    return true;
+}
+
+static slice greeting_subject(const char hash[MQTT_NAME_HASH], char out[MQTT_MARKER_MAX])
+{
+    snprintf(out, MQTT_MARKER_MAX, MQTT_DOMAINS "%.8s", hash);
+    return slice_str(out);
+}
+
+static bool is_own_domain(const struct leaf *f, slice hash)
+{
+    char own[MQTT_NAME_HASH];
+    leaf_mqtt_get_own_hash(f, own);
+    return slice_eq(hash, slice_make(own, sizeof own));
+}
+
+/* A Go server or an earlier release may have replaced the peer, whose queue then stays. A stream that
+ * can follow subscribes to the greetings while it has a leader. */
+static bool peer_can_follow(struct leaf *f, struct delivery *d)
+{
+    char hash[MQTT_NAME_HASH], room[MQTT_MARKER_MAX];
+    leaf_mqtt_get_address(f, hash);
+    const slice subject = greeting_subject(hash, room);
+    if (!f->mqtt.peer_follows) {
+        const struct sublist_result *r = delivery_match_inside(d, f->principal.account, subject);
+        for (uint32_t i = 0; i < r->plain_count; i++) {
+            if (leaf_of_sub(r->plain[i]) == f && slice_eq(sub_subject(r->plain[i]), subject))
+                f->mqtt.peer_follows = true;
+        }
+    }
+    return f->mqtt.peer_follows && !leaf_bars_mqtt_queues(f, d);
+}
+
+static bool is_forwarded(struct leaf *f, struct delivery *d, slice reply)
+{
+    char hash[MQTT_NAME_HASH];
+    return leaf_mqtt_get_neighbour(f, hash) &&
+           mqtt_has_marker(d, f->principal.account, MQTT_TARGET_DOMAIN, hash, reply) && peer_can_follow(f, d);
+}
+
+/* Returns whether $MQTT_msgs has a leader on this side, or may have one beyond an extension. */
+static bool reaches_own_store(const struct leaf *f, struct delivery *d)
+{
+    bool found = false;
+    if (d->depth + 1 >= DELIVERY_DEPTH_MAX || mqtt_store_has_leader(d, f->principal.account))
+        return true;
+    const struct sublist_result *r =
+        delivery_match_inside(d, f->principal.account, SLICE_LIT("$MQTT.msgs._"));
+    for (uint32_t i = 0; !found && i < r->plain_count; i++) {
+        const struct leaf *hub = leaf_of_sub(r->plain[i]);
+        found = hub != NULL && hub->is_extension && slice_eq_str(sub_subject(r->plain[i]), "$MQTT.msgs.>");
+    }
+    return found;
+}
+
+/* The markers vanish with the extension's connection. A publisher repeats its write until the store is back,
+ * and the queue would then bring the peer a second copy. */
+static bool awaits_own_store(struct leaf *f, struct delivery *d, const struct origin *from, slice reply)
+{
+    return f->mqtt.bridge.state != LEAF_BRIDGE_NONE && from->from <= FROM_INTERNAL &&
+           mqtt_write_id(reply).len > 0 && leaf_may_extend(leaf_nodes_of(f)) && uses_own_streams(f) &&
+           !reaches_own_store(f, d);
+}
+
+/* A hello goes one domain far. */
+static bool stops_hello(struct leaf *f, struct delivery *d, slice from_domain)
+{
+    char hash[MQTT_NAME_HASH];
+    return !is_own_domain(f, from_domain) ||
+           (leaf_mqtt_get_neighbour(f, hash) ? !peer_can_follow(f, d)
+                                             : !leaf_shares_jetstream(d, &f->link.peer));
+}
+
+/* Several stores may have the address of the empty domain, so a follower's request goes only to the neighbour
+ * that it names. The leader of a cluster gives the name of its site only in those that take a bridge. */
+static bool stops_follower(struct leaf *f, struct delivery *d, const struct origin *from, slice domain)
+{
+    char hash[MQTT_NAME_HASH];
+    if (!leaf_mqtt_get_address(f, hash))
+        return !leaf_shares_jetstream(d, &f->link.peer);
+    const bool needs_bridge =
+        f->mqtt.has_alias || (is_site(f) && leaf_nodes_of(f)->options.mqtt_cluster_site);
+    return !slice_eq(domain, slice_make(hash, sizeof hash)) ||
+           (needs_bridge && from->self != &f->mqtt.bridge.service);
+}
+
+static bool take_hello(struct leaf *f, struct delivery *d, const struct message *m)
+{
+    char hash[MQTT_NAME_HASH], room[MQTT_MARKER_MAX];
+    struct message_sizes sizes;
+    if (!leaf_mqtt_get_neighbour(f, hash) || !slice_eq(m->data, slice_make(hash, sizeof hash)))
+        return !shares_domain(f);
+    leaf_mqtt_get_own_hash(f, hash);
+    struct message greeting = {.subject = greeting_subject(hash, room), .data = m->data};
+    message_sizes(&greeting, &sizes);
+    delivery_publish_inside(d, &(struct origin){.from = FROM_INTERNAL}, f->principal.account, &greeting);
+    return true;
+}
+
+/* ---- interest ---- */
+
+/* Returns whether interest in the subject crosses only an extension (fabric/leaf/leaf_extension.c). The
+ * markers of accounts cross every connection within a domain. */
+static bool needs_extension(slice subject)
+{
+    return slice_starts(subject, SLICE_LIT(MQTT_BRIDGES)) ||
+           mqtt_bridge_of(subject, MQTT_BRIDGE_OUT).len > 0 ||
+           (slice_starts(subject, SLICE_LIT(MQTT_FORWARDED)) &&
+            !slice_starts(subject, SLICE_LIT(MQTT_FORWARDED "a")));
+}
+
+static bool may_share_sessions(const struct leaf *f)
+{
+    return !leaf_withholds_mqtt_state(f, delivery_on(f->link.params->delivery, f->link.conn.loop),
+                                      SLICE_LIT(MQTT_HELLO), SLICE_EMPTY);
+}
+
+/* A user who may not call the API needs the system account's connection, which may come second. The peer
+ * repeats its interest only on a new connection. */
+static void await_system_link(void *leaf)
+{
+    struct leaf *f = leaf;
+    struct net_loop *l = f->link.conn.loop;
+    if (may_share_sessions(f))
+        link_close(&f->link, "Client Closed");
+    else
+        net_arm(l, &f->hub_timer, l->now + NS_PER_SECOND, await_system_link, f);
+}
+
+bool leaf_mqtt_refuses_interest(struct leaf *f, slice subject)
+{
+    if (!needs_extension(subject) || (f->is_extension && may_share_sessions(f)))
+        return false;
+    if (f->is_extension)
+        await_system_link(f);
+    return true;
+}
+
+static bool hides_interest(const struct leaf *f, slice subject)
+{
+    if (slice_starts(subject, SLICE_LIT(MQTT_FORWARDED)))
+        return !shares_domain(f);
+    if (slice_starts(subject, SLICE_LIT(MQTT_DOMAINS)))
+        return !is_own_domain(f, slice_from(subject, sizeof MQTT_DOMAINS - 1));
+    /* A leaf node that sees this subscription of the hub waits for sync replies. So it is hidden if the
+     * permissions would withhold them. */
+    if (slice_eq_str(subject, MQTT_SYNC "hub"))
+        return !leaf_rules_to_peer(leaf_rules_of(f), subject, SLICE_EMPTY, SLICE_EMPTY);
+    if (!leaf_nodes_of(f)->options.mqtt_edge || f->mqtt.peer_serves || shares_domain(f))
+        return false;
+    for (size_t i = 0; i < countof(wide_subjects); i++) {
+        if (slice_eq_str(subject, wide_subjects[i]))
+            return !is_imported(f, subject);
+    }
+    return false;
+}
+
+uint64_t leaf_mqtt_interest_to_peer(const struct leaf *f, slice subject, slice queue, uint64_t count)
+{
+    if (count == 0 && queue.len == 0)
+        count = leaf_bridge_advertises(f, subject);
+    if (count == 0 || (!f->is_extension && needs_extension(subject)))
+        return 0;
+    return queue.len == 0 && hides_interest(f, subject) ? 0 : count;
+}
+
+/* ---- messages ---- */
+
+/* Detects that the peer serves MQTT sessions from this edge server's streams, and then advertises their wide
+ * subjects. Each login saves a session record, and a server with connected sessions pings their queues. */
+static void note_sessions(struct leaf *f, const struct message *m)
+{
+    const struct leaf_options *o = &leaf_nodes_of(f)->options;
+    char hash[8];
+    slice rest = slice_from(m->subject, sizeof "$MQTT." - 1), kind, owner;
+    if (!o->mqtt_edge || f->mqtt.peer_serves || !slice_starts(m->subject, SLICE_LIT("$MQTT.")) ||
+        !codec_subject_token(&rest, &kind) || !codec_subject_token(&rest, &owner))
+        return;
+    if (slice_eq_str(kind, "queues")) {
+        hash_name8(o->info.domain, hash);
+        f->mqtt.peer_serves = slice_eq(owner, slice_make(hash, sizeof hash)) && slice_eq_str(rest, "ping");
+    } else {
+        f->mqtt.peer_serves = slice_eq_str(kind, "sess") && slice_eq(owner, o->info.domain);
+    }
+    for (size_t i = 0; f->mqtt.peer_serves && i < countof(wide_subjects); i++)
+        leaf_advertise(f, slice_str(wide_subjects[i]));
+}
+
+bool leaf_mqtt_stops(struct leaf *f, struct delivery *d, const struct origin *from, const struct message *m)
+{
+    char node[8];
+    if (slice_eq_str(m->subject, MQTT_HELLO))
+        return stops_hello(f, d, m->data);
+    if (mqtt_followed_domain(m->subject, m->reply).len > 0)
+        return stops_follower(f, d, from, mqtt_followed_domain(m->subject, m->reply));
+    /* A queue still delivers to its last follower, which gets the direct copy too. */
+    if (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) && leaf_bars_mqtt_queues(f, d))
+        return true;
+    if (mqtt_stored_topic(m->subject).len > 0)
+        return is_forwarded(f, d, m->reply) || awaits_own_store(f, d, from, m->reply) ||
+               (slice_starts(m->hdr, SLICE_LIT(MQTT_SYNCED_HEAD)) && !shares_domain(f));
+    if (is_state_without_domain(m) && has_site(f) && !leaf_shares_jetstream(d, &f->link.peer))
+        return true;
+    if (slice_starts(reply_prefix_strip(m->subject), SLICE_LIT(MQTT_SYNC))) {
+        hash_name8(slice_str(f->name), node);
+        return from->from != FROM_INTERNAL ||
+               !slice_starts(slice_from(m->subject, sizeof MQTT_SYNC - 1), slice_make(node, sizeof node));
+    }
+    return slice_starts(m->hdr, SLICE_LIT(MQTT_SYNCED_HEAD)) &&
+           slice_starts(m->subject, SLICE_LIT("$MQTT.rmsgs.")) && !shares_domain(f);
+}
+
+/* A sync message has not been checked against the allow lists under its own subject. So only MQTT's sync
+ * service gets it, and no mapping, client or other server. */
+bool leaf_mqtt_take(struct leaf *f, struct delivery *d, struct origin *from, struct message *m)
+{
+    if (slice_eq_str(m->subject, MQTT_HELLO))
+        return take_hello(f, d, m);
+    note_sessions(f, m);
+    if (!slice_starts(reply_prefix_strip(m->subject), SLICE_LIT(MQTT_SYNC)))
+        return false;
+    const struct sublist_result *r = delivery_match(d, f->principal.account, m->subject);
+    for (uint32_t i = 0; i < r->plain_count; i++) {
+        struct delivery_service *s = (struct delivery_service *)r->plain[i]->target;
+        if (delivery_kind(r->plain[i]) == DELIVERY_SERVICE &&
+            slice_starts(sub_subject(r->plain[i]), SLICE_LIT(MQTT_SYNC)) && !s->traces)
+            s->take(s, d, from, m); /* The test for `traces` excludes streams. */
+    }
+    return true;
+}
+
+/* A server that hosts no stream needs no warning: it keeps its sessions beyond the link, and its publishers
+ * wait for that store. */
+static void warn_of_loss(struct leaf *f)
+{
+    size_t at = 0;
+    if (f->at == NULL || f->link.conn.loop->stopping ||
+        is_forwarded(f, delivery_on(f->link.params->delivery, f->link.conn.loop), SLICE_EMPTY) ||
+        f->principal.account->streams == 0 || f->is_extension ||
+        (shares_domain(f) && leaf_nodes_of(f)->options.info.domain.len > 0))
+        return;
+    for (const struct sub *sub; (sub = sid_map_next(&f->subs, &at)) != NULL;) {
+        if (slice_starts(sub_subject(sub), SLICE_LIT("$MQTT.msgs."))) {
+            link_log(&f->link, LOG_WRN,
+                     "MQTT sessions beyond this link miss the QoS 1 and 2 messages of this side until it is "
+                     "back, and those in flight. To lose none, forward them through a stream: see "
+                     "docs/mqtt-websocket.md");
+            return;
+        }
+    }
+}
+
+void leaf_mqtt_close(struct leaf *f)
+{
+    warn_of_loss(f);
+    leaf_bridge_withdraw(f);
+}

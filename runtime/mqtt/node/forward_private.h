@@ -1,0 +1,105 @@
+/* forward_private.h: forward.c follows other streams, forward_topics.c knows the subjects and
+ * headers that their messages get here, and forward_responses.c admits the responses among them.
+ *
+ * Owner thread: the stream's loop, online. After an allocation failure a buffer has `failed` set. */
+#ifndef MQTT_NODE_FORWARD_PRIVATE_H
+#define MQTT_NODE_FORWARD_PRIVATE_H
+
+#include "mqtt/delivery/sealed.h"
+#include "mqtt/delivery/forward.h"
+#include "jetstream/node/hosted/hosted.h"
+#include "mqtt/node/node.h"
+
+/* ==== forward.c: follows the $MQTT_msgs of other domains and accounts. streams.c calls it. */
+
+struct hosted_forwarder;
+struct queues;
+
+/* `wants` has the filters of an edge server, and is NULL on any other. */
+struct hosted_forwarder *hosted_forward_new(struct hosted_stream *, struct queues *,
+                                            const struct table *wants, uint64_t seed);
+void hosted_forward_free(struct hosted_forwarder *);
+/* Returns false if the message is a request to the queues. Otherwise it sets *taken to false if the message
+ * must be offered again after a turn. */
+bool hosted_forward_take(struct hosted_forwarder *, const struct internal_msg *, int64_t now, bool *taken);
+/* Call it after each turn of the queues. Returns when it is due again, or STORE_TIME_NONE. */
+int64_t hosted_forward_turn(struct hosted_forwarder *, bool wants_have_changed, int64_t now);
+/* Does what forward_responses_key does. */
+bool hosted_forward_reply_key(struct hosted_forwarder *, slice target, uint8_t key[SEALED_KEY]);
+
+/* A message that a source has delivered. */
+struct forward_message {
+    struct account *from; /* NULL: the source is a domain */
+    slice target;         /* of the source */
+    const uint8_t *key;   /* with which this stream seals the source's Response Topics, or NULL */
+    slice subject, hdr, data;
+    int64_t stored_at; /* by the wall clock of the source */
+};
+
+/* ==== streams.c: a Go server or an earlier release neither follows nor heeds a marker. */
+
+/* Returns whether the stream's replicas and all online servers of its domain are known to take part. */
+bool hosted_forward_is_supported(const struct hosted_stream *);
+/* Returns whether an online server is known not to take part. One that has not reported yet does not count.
+ */
+bool hosted_forward_has_older_server(const struct hosted_stream *);
+
+/* ==== forward_responses.c. `term` is that of the queues, for which the state is loaded from the facts. */
+
+/* It starts as {.deadlines.seed = random}. */
+struct forward_responses {
+    uint64_t term;
+    struct table deadlines;
+    bool has_secret;
+    uint8_t secret[SEALED_KEY];
+};
+
+/* Writes the key for the account with this target. The first call records a secret, and returns false if
+ * that fails. */
+bool forward_responses_key(struct forward_responses *, struct hosted_stream *, uint64_t term, slice target,
+                           uint8_t out[SEALED_KEY]);
+
+enum forward_response { FORWARD_NO_RESPONSE, FORWARD_LATE_RESPONSE, FORWARD_RESPONSE_PASSES };
+/* Judges a message, and moves the deadline for the next response. A repeated call has the same result. The
+ * slices of *reply lie in `room`, which the caller frees. */
+enum forward_response forward_responses_take(struct forward_responses *, struct hosted_stream *,
+                                             uint64_t term, const struct forward_message *,
+                                             struct byte_buf *room, struct sealed_reply *reply);
+
+/* Returns the time up to which the messages of a source have been taken, or INT64_MAX if it is gone. */
+typedef int64_t forward_time_fn(void *ctx, slice target);
+/* Forgets the deadlines that have passed. */
+void forward_responses_sweep(struct forward_responses *, struct hosted_stream *, uint64_t term,
+                             forward_time_fn *, void *ctx);
+void forward_responses_free(struct forward_responses *);
+
+/* ==== forward_topics.c */
+
+/* Appends the filters of a forwarding queue: for what this account gets from the account `from`, or from a
+ * domain if that is NULL. `wants` has the filters of an edge server, and is NULL on any other. */
+void forward_write_filters(const struct hosted_stream *, const struct account *from,
+                           const struct table *wants, struct byte_buf *out);
+
+/* A singleton's response gets the message ID of its reply subject. */
+enum forward_way {
+    FORWARD_DOMAIN,
+    FORWARD_STREAM_IMPORT,
+    FORWARD_SERVICE_IMPORT,
+    FORWARD_SINGLETON_RESPONSE,
+};
+
+/* Appends the copies that this stream is to store of a message. Each is a byte of enum forward_way, its
+ * stored subject, and the Response Topic that a service import gives it, which may be empty. Both follow a
+ * varint length. `response` is NULL unless the message is a response that passes. */
+void forward_list_copies(struct hosted_stream *, const struct forward_message *,
+                         const struct sealed_reply *response, int64_t now, struct byte_buf *out);
+
+/* Appends the headers of a copy of the message, in which `hdr` takes the place of its own. Only the first
+ * copy of a message keeps its ID. Returns false if the message has made too many hops. */
+bool forward_write_headers(const struct forward_message *, slice hdr, enum forward_way, bool keeps_id,
+                           slice reply, struct byte_buf *out);
+
+/* Writes the hash of the server's domain, or of its site. */
+void forward_own_hash(const struct js_node_options *, char out[MQTT_NAME_HASH]);
+
+#endif

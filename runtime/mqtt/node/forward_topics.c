@@ -1,0 +1,390 @@
+/* Takes a stored MQTT message along the way that its live copy takes: through imports and mappings. */
+#include "account/share.h"
+#include "base/must.h"
+#include "mqtt/delivery/copy.h"
+#include "mqtt/delivery/edge.h"
+#include "interest/transform.h"
+#include "mqtt/stream/stream.h"
+#include "jetstream/catalog/captures.h"
+#include "mqtt/queues/wire.h"
+#include "mqtt/node/forward_private.h"
+#include "store/format/hash.h"
+
+#include <midge/headers.h>
+#include <midge/subject.h>
+#include <stdio.h>
+
+/* ---- filters ---- */
+
+struct filters {
+    struct byte_buf text;
+    struct table seen;
+    bool takes_all;
+};
+
+static void put_filter(struct byte_buf *out, slice subject)
+{
+    queue_filter_write(out, &(struct queue_filter_spec){.subject = subject, .inherits = true});
+}
+
+/* The pattern is that of live subjects, of stored ones, or of both. */
+static void add_pattern(struct filters *f, slice pattern)
+{
+    const slice topic = mqtt_stored_topic(pattern), filter = topic.len > 0 ? topic : pattern;
+    f->takes_all |= topic.len == 0 && codec_subject_collide(pattern, SLICE_LIT(QUEUES_TOPICS ">")) &&
+                    pattern.ptr[0] == '$';
+    if (slice_starts(filter, SLICE_LIT("$MQTT.")) || slice_starts(filter, SLICE_LIT("$JS.")) ||
+        table_get(&f->seen, filter) != NULL)
+        return;
+    struct table_item *item = must_malloc(sizeof *item);
+    table_put(&f->seen, item, filter);
+    put_filter(&f->text, filter);
+}
+
+static bool imports_service(const struct share *importer, const struct account *exporter)
+{
+    for (size_t i = 0; importer != NULL && i < importer->service_count; i++) {
+        if (importer->services[i].exporter->account == exporter)
+            return true;
+    }
+    return false;
+}
+
+/* Adds the account's sealed reply subjects, and the topics of their notes (mqtt/delivery/sealed.h). */
+static void add_responses(struct filters *f, const struct account *a)
+{
+    char hash[MQTT_NAME_HASH], note[sizeof "$_R_.*.*..*" + MQTT_NAME_HASH];
+    hash_name8(a->name, hash);
+    snprintf(note, sizeof note, "$_R_.*.*.%.8s.*", hash);
+    put_filter(&f->text, slice_str(note));
+    put_filter(&f->text, slice_str(note + 1));
+}
+
+static void add_imports(struct filters *f, const struct account *to, const struct account *from)
+{
+    const struct share *own = account_share(to), *other = account_share(from);
+    for (size_t i = 0; own != NULL && i < own->stream_count; i++) {
+        if (own->streams[i].import->exporter == from)
+            add_pattern(f, own->streams[i].import->subject);
+    }
+    for (size_t i = 0; other != NULL && i < other->service_count; i++) {
+        if (other->services[i].exporter->account == to)
+            add_pattern(f, other->services[i].local);
+    }
+    if (imports_service(own, from) || imports_service(other, to))
+        add_responses(f, to);
+}
+
+static void add_wants(struct filters *f, const struct account *a, const struct table *wants)
+{
+    const struct share *share = account_share(a);
+    for (const struct table_item *w = table_item_after(wants, NULL); w != NULL;
+         w = table_item_after(wants, w)) {
+        if (mqtt_stored_topic(w->key).len > 0)
+            add_pattern(f, w->key);
+    }
+    slice source;
+    for (size_t i = 0; share != NULL && (source = account_mappings_source(share->mappings, i)).len > 0; i++)
+        add_pattern(f, source);
+}
+
+/* A request that exceeded the peer's max_payload would never arrive. */
+void forward_write_filters(const struct hosted_stream *h, const struct account *from,
+                           const struct table *wants, struct byte_buf *out)
+{
+    struct filters f = {.takes_all = from == NULL && wants == NULL};
+    const int64_t most = (int64_t)atomic_load(&h->shard->node->max_payload) / 2;
+    if (from != NULL)
+        add_imports(&f, h->account, from);
+    else if (wants != NULL)
+        add_wants(&f, h->account, wants);
+    if (f.takes_all || (int64_t)f.text.len > most)
+        put_filter(out, SLICE_LIT(">"));
+    else
+        buf_slice(out, buf_view(&f.text));
+    out->failed |= f.text.failed;
+    buf_free(&f.text);
+    table_free_items(&f.seen);
+}
+
+/* ---- subjects ---- */
+
+struct copies {
+    struct delivery *delivery;
+    const struct share *share; /* of the account that gets them */
+    struct byte_buf *out;
+    /* For a message that crosses a service import. It has no Response Topic if `reply.topic` is empty. */
+    struct stored_request request;
+    int64_t wall;
+};
+
+/* Adds a copy on this live subject, unless it has one. */
+static void add_copy(const struct copies *c, enum forward_way way, slice topic)
+{
+    if (!codec_subject_is_literal(topic) || slice_starts(topic, SLICE_LIT("$MQTT.")))
+        return;
+    for (struct byte_reader r = byte_reader_of(buf_view(c->out)); reader_left(&r) > 0 && !c->out->failed;) {
+        take_u8(&r);
+        if (slice_eq(mqtt_stored_topic(take_bytes(&r, take_uv(&r))), topic))
+            return;
+        take_bytes(&r, take_uv(&r));
+    }
+    buf_u8(c->out, (uint8_t)way);
+    buf_uv(c->out, sizeof QUEUES_TOPICS - 1 + topic.len);
+    buf_slice(c->out, SLICE_LIT(QUEUES_TOPICS));
+    buf_slice(c->out, topic);
+    SCOPED_BUF reply = {0};
+    struct stored_request q = c->request;
+    q.reply.deadline = q.reply.threshold < INT64_MAX - c->wall ? c->wall + q.reply.threshold : INT64_MAX;
+    if (q.reply.topic.len > 0)
+        import_reply_for_stored(c->delivery, &q, &reply);
+    buf_uv(c->out, reply.len);
+    buf_slice(c->out, buf_view(&reply));
+    c->out->failed |= reply.failed;
+}
+
+static slice mapped(const struct copies *c, slice subject)
+{
+    return delivery_map_subject(c->delivery, c->share, subject);
+}
+
+/* The mapping of a topic's own subject takes precedence over one of its stored subject. */
+static void add_mapped(const struct copies *c, enum forward_way way, slice topic)
+{
+    struct byte_buf stored = {0};
+    const slice live = mapped(c, topic);
+    if (!slice_eq(live, topic)) {
+        add_copy(c, way, live);
+        return;
+    }
+    buf_slice(&stored, SLICE_LIT(QUEUES_TOPICS));
+    buf_slice(&stored, topic);
+    if (!stored.failed)
+        add_copy(c, way, mqtt_stored_topic(mapped(c, buf_view(&stored))));
+    c->out->failed |= stored.failed;
+    buf_free(&stored);
+}
+
+/* An import of either kind: it takes `pattern` to `fixed`, unless it has a transform or keeps the subject. */
+struct import {
+    enum forward_way way;
+    slice pattern, fixed;
+    const struct transform *transform;
+    bool same;
+};
+
+static void add_imported(const struct copies *c, const struct import *im, slice subject)
+{
+    struct codec_out text = {.grow = array_grow_out};
+    if (!codec_subject_matches(im->pattern, subject))
+        return;
+    if (im->transform != NULL)
+        transform_apply(im->transform, subject, 0, &text);
+    slice local = im->transform != NULL ? codec_out_slice(&text) : im->same ? subject : im->fixed;
+    local = mqtt_stored_topic(subject).len > 0 ? mqtt_stored_topic(local) : local;
+    c->out->failed |= !codec_out_ok(&text);
+    if (!c->out->failed && local.len > 0)
+        (im->way == FORWARD_SERVICE_IMPORT ? add_mapped : add_copy)(c, im->way, local);
+    free(text.ptr);
+}
+
+/* Returns `c` for a message that crosses a service import, with the terms for the responses to it. */
+static struct copies as_request(const struct copies *c, const struct forward_message *m,
+                                struct sealed_reply terms, const struct share_export *export)
+{
+    struct copies request = *c;
+    slice unused;
+    terms.topic = SLICE_EMPTY;
+    if (!codec_headers_get_unchecked(m->hdr, SLICE_LIT(MQTT_UNVOUCHED), &unused))
+        codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nmqtt-Reply"), &terms.topic);
+    request.request = (struct stored_request){
+        .responder = c->share->account,
+        .requestor = m->from,
+        .reply = terms,
+        .export = export,
+        .key = m->key,
+        .is_imported = codec_headers_get_unchecked(m->hdr, SLICE_LIT(MQTT_IMPORTED), &unused)};
+    return request;
+}
+
+/* A response may have a Response Topic too, which leads through the same import. */
+static void add_response(const struct copies *c, const struct forward_message *m, struct sealed_reply reply)
+{
+    reply.is_reversed = !reply.is_reversed;
+    const struct copies response = as_request(c, m, reply, NULL);
+    add_mapped(&response,
+               reply.response == SHARE_SINGLETON ? FORWARD_SINGLETON_RESPONSE : FORWARD_SERVICE_IMPORT,
+               reply.topic);
+}
+
+/* As for live messages, only a service import takes what an import has brought, and only if that was a
+ * service import too. */
+static void add_imports_of(const struct copies *c, const struct forward_message *m)
+{
+    const struct account *from = m->from;
+    const struct share *own = c->share, *other = account_share(from);
+    const slice stored = m->subject, topic = mqtt_stored_topic(stored);
+    slice came = SLICE_EMPTY;
+    codec_headers_get_unchecked(m->hdr, SLICE_LIT(MQTT_IMPORTED), &came);
+    for (size_t i = 0; own != NULL && came.len == 0 && i < own->stream_count; i++) {
+        const struct stream_import *s = own->streams[i].import;
+        const struct import im = {FORWARD_STREAM_IMPORT, s->subject, s->local, s->transform, s->same};
+        if (s->exporter == from) {
+            add_imported(c, &im, topic);
+            add_imported(c, &im, stored);
+        }
+    }
+    for (size_t i = 0;
+         own != NULL && other != NULL && !slice_eq_str(came, "stream") && i < other->service_count; i++) {
+        const struct service_import *s = &other->services[i];
+        const struct import im = {FORWARD_SERVICE_IMPORT, s->local, s->subject, s->transform, s->same};
+        if (s->exporter->account != own->account)
+            continue;
+        const struct sealed_reply terms = {
+            .threshold = s->export->threshold, .response = s->export->response, .granted = s->subject};
+        const struct copies request = as_request(c, m, terms, s->export);
+        add_imported(&request, &im, topic);
+        add_imported(&request, &im, stored);
+    }
+}
+
+void forward_list_copies(struct hosted_stream *h, const struct forward_message *m,
+                         const struct sealed_reply *response, int64_t now, struct byte_buf *out)
+{
+    const struct copies c = {.delivery = h->shard->delivery,
+                             .share = account_share(h->account),
+                             .out = out,
+                             .wall = stream_wall(h->engine, now)};
+    if (!codec_subject_is_literal(mqtt_stored_topic(m->subject)))
+        return;
+    if (response != NULL && c.share != NULL)
+        add_response(&c, m, *response);
+    if (m->from == NULL)
+        add_mapped(&c, FORWARD_DOMAIN, mqtt_stored_topic(m->subject));
+    else
+        add_imports_of(&c, m);
+}
+
+/* ---- headers ---- */
+
+/* The names of accounts hold only within a domain, and a message that has changed its account is new to every
+ * domain. So a hop drops the places of the other kind. */
+bool forward_write_headers(const struct forward_message *m, slice hdr, enum forward_way way, bool keeps_id,
+                           slice reply, struct byte_buf *out)
+{
+    const bool is_singleton = way == FORWARD_SINGLETON_RESPONSE,
+               is_service = is_singleton || way == FORWARD_SERVICE_IMPORT;
+    const slice from = m->target;
+    slice via = SLICE_EMPTY;
+    codec_headers_get_unchecked(hdr, SLICE_LIT(QUEUES_VIA), &via);
+    const uint8_t hops = via.len > 0 && via.ptr[0] > '0' ? via.ptr[0] : '0';
+    if (hops >= '9')
+        return false;
+    mqtt_put_copy_lines(
+        hdr, (keeps_id && !is_singleton ? MQTT_KEEPS_ID : 0u) | (!is_service ? MQTT_KEEPS_REPLY : 0u), out);
+    if (is_singleton) {
+        buf_slice(out, SLICE_LIT("Nats-Msg-Id:" SEALED_ID_PREFIX));
+        buf_slice(out, slice_first(import_sealed_token(mqtt_stored_topic(m->subject)), SEALED_ID));
+        buf_slice(out, SLICE_LIT("\r\n"));
+    }
+    if (reply.len > 0) {
+        buf_slice(out, SLICE_LIT("Nmqtt-Reply:"));
+        buf_slice(out, reply);
+        buf_slice(out, SLICE_LIT("\r\n"));
+    }
+    buf_slice(out, SLICE_LIT(QUEUES_VIA ":"));
+    buf_u8(out, (uint8_t)(hops + 1));
+    if (via.len > 2 && via.ptr[2] == from.ptr[0])
+        buf_slice(out, slice_from(via, 1));
+    buf_u8(out, ' ');
+    buf_slice(out, from);
+    buf_slice(out, way == FORWARD_STREAM_IMPORT ? SLICE_LIT("\r\n" MQTT_IMPORTED ":stream")
+                   : is_service                 ? SLICE_LIT("\r\n" MQTT_IMPORTED ":service")
+                                                : SLICE_EMPTY);
+    buf_slice(out, SLICE_LIT("\r\n\r\n"));
+    return true;
+}
+
+/* ---- republishing ---- */
+
+/* Writes the copy of a republished message. Its live copy has no reply subject, so its Response Topic is
+ * unvouched. Returns whether something has taken it. */
+static bool write_republished(struct hosted_stream *h, const struct stream_message *m, unsigned keeps)
+{
+    struct byte_buf hdr = {0};
+    mqtt_put_copy_lines(m->hdr, keeps | MQTT_KEEPS_REPLY, &hdr);
+    if (!hdr.failed && memmem(hdr.ptr, hdr.len, "Nmqtt-Reply", sizeof "Nmqtt-Reply" - 1) != NULL)
+        buf_slice(&hdr, SLICE_LIT(MQTT_UNVOUCHED_LINE));
+    buf_slice(&hdr, SLICE_LIT("\r\n"));
+    const struct js_outgoing out = {
+        .to = m->subject, .reply = m->reply, .hdr = buf_view(&hdr), .data = m->data};
+    const struct message copy = {.subject = out.to, .reply = out.reply, .hdr = out.hdr, .data = out.data};
+    const bool is_taken = !hdr.failed && (mqtt_relay_write(h->shard->delivery, h->account, &copy, NULL) ||
+                                          js_shard_send(h->shard, h->account, &out) == DELIVERY_YES);
+    buf_free(&hdr);
+    return is_taken;
+}
+
+static bool domain_has_messages_stream(const struct hosted_stream *h)
+{
+    bool unused;
+    return catalog_find_captor(h->shard->node->meta, h->account->name, SLICE_LIT(QUEUES_TOPICS "_"),
+                               &unused) != 0;
+}
+
+/* A publisher does not wait for another domain. The order in its reply subject is that of the republishing
+ * stream, which $MQTT_msgs must not see. Only the last token identifies the request. */
+static void write_awaited(struct hosted_stream *h, struct stream_message m)
+{
+    struct byte_buf reply = {0};
+    if (slice_starts(m.reply, SLICE_LIT(MQTT_COPIES_REPLY))) {
+        const uint8_t *dot = memrchr(m.reply.ptr, '.', m.reply.len);
+        /* Without the subscription the copy is repeated. */
+        (void)js_subscribe(&h->box, h->account, &h->mqtt.copied, HOSTED_TAG_COPIED, "%.*s.*",
+                           (int)(dot - m.reply.ptr), (const char *)m.reply.ptr);
+    }
+    if (!domain_has_messages_stream(h)) {
+        js_shard_send(h->shard, h->account, &(struct js_outgoing){.to = m.reply});
+        return;
+    }
+    const uint8_t *order = memmem(m.reply.ptr, m.reply.len, ".MS.", 4);
+    buf_slice(&reply, m.reply);
+    if (order != NULL && !reply.failed)
+        reply.ptr[order - m.reply.ptr + 2] = 'R';
+    m.reply = buf_view(&reply);
+    if (!reply.failed) /* After any failure the publisher repeats its message. */
+        write_republished(h, &m, MQTT_KEEPS_ID);
+    buf_free(&reply);
+}
+
+/* mqtt/stream/republish.c describes the messages with a reply subject. */
+bool hosted_mqtt_republished(struct hosted_stream *h, const struct stream_message *m)
+{
+    struct byte_buf subject = {0};
+    if (!mqtt_copy_is_announced(m->hdr))
+        return false;
+    if (m->reply.len > 0 && mqtt_stored_topic(m->subject).len > 0)
+        write_awaited(h, *m);
+    if (stream_kind_is_reserved(h->kind) || m->subject.ptr[0] == '$')
+        return false;
+    if (m->reply.len > 0 && domain_has_messages_stream(h))
+        return true;
+    buf_slice(&subject, SLICE_LIT(QUEUES_TOPICS));
+    buf_slice(&subject, m->subject);
+    const bool is_taken =
+        !subject.failed &&
+        write_republished(
+            h, &(struct stream_message){.subject = buf_view(&subject), .hdr = m->hdr, .data = m->data}, 0);
+    buf_free(&subject);
+    return is_taken;
+}
+
+/* ---- sites ---- */
+
+void forward_own_hash(const struct js_node_options *o, char out[MQTT_NAME_HASH])
+{
+    if (o->mqtt_site)
+        mqtt_site_hash(o->server, out);
+    else
+        hash_name8(o->domain, out);
+}

@@ -1,0 +1,35 @@
+/* node.h: what JetStream's node does for MQTT. mqtt/hooks.h describes the hooks of its part `node`.
+ *
+ *   streams.c            the queues of the sessions, and the rules of MQTT's other streams
+ *   captured.c           the MQTT messages that any stream captures
+ *   forward.c            the messages of other domains and accounts
+ *   forward_topics.c     their subjects and headers here
+ *   forward_responses.c  the responses among them
+ *
+ * Owner thread: the stream's loop. Tests: test_mqtt_quotas, test_mqtt_captures, test_mqtt_forwarding */
+#ifndef MQTT_NODE_NODE_H
+#define MQTT_NODE_NODE_H
+
+#include "mqtt/hooks.h"
+
+/* Does what stream_publish does, for a message whose reply subject mqtt_capture_read has accepted with this
+ * ID. It may change the publish. */
+bool hosted_capture_publish(struct hosted_stream *, struct stream_publish *, slice id, int64_t now);
+
+/* ---- hooks ---- */
+
+void hosted_queues_open(struct hosted_stream *);
+void hosted_mqtt_close(struct hosted_stream *);
+bool hosted_mqtt_listen(struct hosted_stream *, bool leads);
+bool hosted_mqtt_serve(struct hosted_stream *, const struct internal_msg *, int64_t now);
+void hosted_queues_turn(struct hosted_stream *, int64_t now);
+void hosted_queues_find_problems(const struct hosted_stream *, const struct finding_sink *);
+enum mqtt_ingress hosted_mqtt_screen(const struct hosted_stream *, const struct delivery *,
+                                     const struct origin *, const struct message *);
+slice hosted_mqtt_mark_unvouched(slice hdr, struct byte_buf *out);
+bool hosted_mqtt_publish(struct hosted_stream *, struct stream_publish *, int64_t now);
+bool hosted_mqtt_republished(struct hosted_stream *, const struct stream_message *);
+bool hosted_queues_admit(struct hosted_stream *);
+int64_t hosted_mqtt_overdraft(const struct hosted_stream *, int64_t bytes, int64_t limit, int64_t most);
+
+#endif

@@ -1,0 +1,94 @@
+/* Lets the writes by which MQTT clients empty a store pass the storage limits, however far the account or the
+ * server is above them. Refusing them would keep the store full.
+ *
+ * | write | bound |
+ * | a session record that replaces one; the removal of a retained value | They do not enlarge their stream by
+ *   more than STREAM_OVERDRAFT, counted from the first one that this replica has let pass a limit. |
+ * | the copy of an unacknowledged message whose consumer is to be deleted | The same. |
+ * | a PUBREL of a session with consumers | $MQTT_out stays within 1 MiB. |
+ *
+ * New session records have an overdraft instead (hosted_mqtt_overdraft). They may use a full disk's headroom
+ * while their stream is within STREAM_OVERDRAFT. */
+#include "base/memory_budget.h"
+#include "jetstream/stream/stream_private.h"
+#include "mqtt/stream/stream.h"
+
+#define PUBRELS_MAX (UINT64_C(1) << 20) /* Bytes, which is enough for about 10,000 pending PUBRELs. */
+
+static uint64_t bytes_with_proposals(const struct stream *s)
+{
+    struct store_state st;
+    store_state(s->store, &st);
+    return st.bytes + s->inflight.growth.bytes;
+}
+
+/* Returns true if the stored message `seq` has at least `size` bytes. Returns false while the message is not
+ * cached; the client's next attempt finds it loaded. */
+static bool stored_size_is_at_least(struct stream *s, uint64_t seq, uint64_t size)
+{
+    struct store_msg m;
+    return store_load(s->store, seq, &m) == STORE_OK &&
+           message_size(s->config.storage, m.subject, m.hdr, m.data) >= size;
+}
+
+static bool admits_growth(struct stream *s, uint64_t size)
+{
+    uint64_t bytes = bytes_with_proposals(s);
+    if (s->mqtt.drain_ceiling == 0)
+        s->mqtt.drain_ceiling = bytes + STREAM_OVERDRAFT;
+    return bytes + size <= s->mqtt.drain_ceiling;
+}
+
+static bool admits_replacement(const struct incoming *d, uint64_t size)
+{
+    struct stream *s = d->s;
+    struct store_subject_state old = {0};
+    if (s->config.max_msgs_per_subject != 1 || store_subject_state(s->store, d->subject, &old) != STORE_OK ||
+        old.msgs == 0)
+        return false;
+    return admits_growth(s, size) || stored_size_is_at_least(s, old.last, size);
+}
+
+/* Returns whether the subject is that of an unacknowledged message's copy (mqtt/session/copies.c). */
+static bool is_sent_copy(slice subject)
+{
+    size_t last = subject.len;
+    while (last > 0 && subject.ptr[last - 1] != '.')
+        last--;
+    return slice_starts(slice_from(subject, last), SLICE_LIT("sent-"));
+}
+
+bool mqtt_drain_admits(const struct incoming *d)
+{
+    const struct stream_config *c = &d->s->config;
+    const enum stream_kind kind = d->s->view.traits.kind;
+    if (d->entry == NULL) /* The quota check at the commit of an atomic batch has no entry. */
+        return false;
+    if (c->storage == STORE_MEMORY && memory_budget_pressure(d->s->options.memory) >= MEMORY_EXHAUSTED)
+        return false;
+    uint64_t size = message_size(c->storage, d->subject, d->hdr, d->data);
+    if (kind == STREAM_KIND_MQTT_RELEASES)
+        return bytes_with_proposals(d->s) + size <= PUBRELS_MAX;
+    if (kind == STREAM_KIND_MQTT_STAGED)
+        return is_sent_copy(d->subject) && admits_growth(d->s, size);
+    bool is_removal = kind == STREAM_KIND_MQTT_RETAINED && d->data.len == 0;
+    return (is_removal || kind == STREAM_KIND_MQTT_SESSIONS) && admits_replacement(d, size);
+}
+
+bool mqtt_drain_may_use_headroom(const struct incoming *d)
+{
+    const struct stream_config *c = &d->s->config;
+    const enum stream_kind kind = d->s->view.traits.kind;
+    if (mqtt_drain_admits(d))
+        return true;
+    return d->entry != NULL && kind == STREAM_KIND_MQTT_SESSIONS &&
+           bytes_with_proposals(d->s) + message_size(c->storage, d->subject, d->hdr, d->data) <=
+               STREAM_OVERDRAFT;
+}
+
+/* The measure of the stream's growth starts again once the server has room. */
+void mqtt_drain_note_room(struct stream *s)
+{
+    if (s->options.quota.server_has_room(s->options.quota.ctx, false))
+        s->mqtt.drain_ceiling = 0;
+}

@@ -1,0 +1,36 @@
+/* stream.h: what the stream engine does for MQTT. mqtt/hooks.h describes the hooks of its part `stream`.
+ *
+ *   drain.c      the writes that may exceed a storage limit
+ *   replies.c    refusals, and how long the ID of a repeated write counts
+ *   republish.c  the stored copies of republished messages
+ *
+ * Owner thread: the stream's. Tests: test_mqtt_quotas, test_mqtt_forwarding, test_mqtt_captures */
+#ifndef MQTT_STREAM_STREAM_H
+#define MQTT_STREAM_STREAM_H
+
+#include "mqtt/hooks.h"
+
+/* The reply subject of a copy has this prefix, a token that names the stream, and the message's sequence. */
+#define MQTT_COPIES_REPLY "$MQTT.copies."
+/* The header of a repeated copy, with the time since when $MQTT_msgs may have it already. */
+#define MQTT_SINCE "Nmqtt-Since"
+
+/* Takes a reply below MQTT_COPIES_REPLY. */
+void mqtt_copies_confirm(struct stream *, const struct stream_message *);
+
+/* ---- hooks ---- */
+
+bool mqtt_drain_admits(const struct incoming *);
+bool mqtt_drain_may_use_headroom(const struct incoming *);
+void mqtt_drain_note_room(struct stream *);
+int64_t mqtt_id_window(const struct incoming *, slice id);
+bool mqtt_refuse(struct stream *, slice reply, const struct js_failure *, struct codec_out *out);
+void mqtt_copies_prepare(const struct incoming *);
+bool mqtt_republish(const struct incoming *, slice to, const struct store_msg *, uint64_t last,
+                    uint64_t mark);
+bool mqtt_republish_duplicate(const struct incoming *, uint64_t seq);
+int64_t mqtt_copies_turn(struct stream *, int64_t now);
+void mqtt_copies_close(struct stream *);
+void mqtt_copies_free(struct stream *);
+
+#endif
