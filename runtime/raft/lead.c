@@ -198,10 +198,18 @@ void raft_try_commit(struct raft *r)
     raft_lead_commit(r, n);
 }
 
+/* The next append carries the commit, so a leader that expects one soon saves the heartbeat. It expects one
+ * if its previous commit is recent. Followers learn at once of an entry that had to be synced. */
 void raft_lead_commit(struct raft *r, uint64_t index)
 {
+    const bool may_wait = r->cfg.announces_late && r->now < r->busy_until && r->commit >= r->must_sync;
+    r->busy_until = r->now + RAFT_COMMIT_DELAY;
     raft_commit_to(r, index);
-    if (r->role == RAFT_LEADER && r->commit == r->log.last)
+    if (r->role != RAFT_LEADER || r->commit < r->log.last)
+        return;
+    if (may_wait)
+        r->heartbeat_at = r->busy_until;
+    else
         raft_heartbeat(r);
 }
 

@@ -529,6 +529,8 @@ enum raft_rc raft_node_event(struct raft_node *n, const struct raft_event *e, ui
         n->config.raft.sends_receipts = e->on;
     if (e->type == RAFT_EV_COMMIT_WRITTEN)
         n->config.raft.commits_written = e->on;
+    if (e->type == RAFT_EV_ANNOUNCE_LATE)
+        n->config.raft.announces_late = e->on;
     if (n->later.failed)
         settle(n);
     /* What a new group saves at its start shares the sync of its first vote. */

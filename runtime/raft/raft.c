@@ -325,6 +325,11 @@ static enum raft_rc dispatch(struct raft *r, const struct raft_event *e, struct 
         r->cfg.commits_written = e->on;
         raft_stop_deferring(r);
         return RAFT_OK;
+    case RAFT_EV_ANNOUNCE_LATE:
+        r->cfg.announces_late = e->on;
+        if (!e->on && r->role == RAFT_LEADER && r->heartbeat_at == r->busy_until)
+            raft_heartbeat(r);
+        return RAFT_OK;
     case RAFT_EV_HEARTBEAT:
         if (r->role != RAFT_LEADER)
             return RAFT_NOT_LEADER;

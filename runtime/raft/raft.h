@@ -61,6 +61,7 @@
 #define RAFT_WRITTEN_MAX 128u   /* uncommitted indexes above which there is no RAFT_NOTE_WRITTEN */
 #define RAFT_FIRM_FOR    (100 * RAFT_MS)  /* a firm receipt counts so long, and allows so slow an fsync */
 #define RAFT_SYNC_DEFERRAL (10 * RAFT_MS) /* the longest delay of an fsync that nothing waits for */
+#define RAFT_COMMIT_DELAY  (5 * RAFT_MS)  /* the longest delay of a commit's announcement */
 #define RAFT_ASSIGNED_MAX  10u            /* servers of a stream or consumer, also during a move */
 #define RAFT_OTHERS_MAX    7u
 #define RAFT_INBOX_LEN     8
@@ -259,6 +260,7 @@ enum raft_event_type {
     RAFT_EV_YIELD,               /* on: campaign only after the other members have had their chance */
     RAFT_EV_RECEIPTS,            /* on: replaces raft_config.sends_receipts */
     RAFT_EV_COMMIT_WRITTEN,      /* on: replaces raft_config.commits_written */
+    RAFT_EV_ANNOUNCE_LATE,       /* on: replaces raft_config.announces_late */
     RAFT_EV_HEARTBEAT,           /* the upper layer wants one sent */
     RAFT_EV_CAMPAIGN,            /* the upper layer wants us to run soon: the preferred first leader */
     RAFT_EV_RESUBSCRIBE,         /* the traffic moves to another account */
@@ -365,6 +367,8 @@ struct raft_config {
     bool volatile_log;     /* the log lives in memory: nothing is promised beyond a restart */
     bool sends_receipts;   /* a follower reports each entry before its fsync, too; see receipts.c */
     bool commits_written;  /* an entry also commits when every member has written it; see receipts.c */
+    bool announces_late;   /* no follower waits for commits, so a busy leader announces each with its next
+                              append */
     uint64_t restart_term; /* the Unix time in ms, or 0; see rollback.c */
     /* 0, or under a memory limit the bytes that replace RAFT_CATCHUP_WINDOW. A follower then reports only
      * durable progress, because it keeps the rest in memory. */

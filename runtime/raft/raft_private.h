@@ -187,6 +187,7 @@ struct raft {
     int64_t election_at, heartbeat_at, quorum_check_at, resend_vote_at, stream_check_at, probe_at;
     int64_t resend_every;
     int64_t lost_quorum_told;
+    int64_t busy_until;    /* RAFT_COMMIT_DELAY after the leader's last commit */
     int64_t no_boot_until; /* see boot.c */
 
     struct raft_addr vote_inbox, append_inbox;

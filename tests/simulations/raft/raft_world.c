@@ -401,6 +401,7 @@ void node_start(struct sim_node *n)
                  .managed = w->plan->managed,
                  .catchup_window = w->plan->seed % 5 == 4 ? 65536 : 0,
                  .sends_receipts = w->plan->seed % 7 == 6,
+                 .announces_late = w->plan->seed % 11 == 10,
                  .initializing = brand_new,
                  .learner = n->learner_start,
                  .preferred = brand_new && n->number == 0,

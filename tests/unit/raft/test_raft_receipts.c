@@ -246,7 +246,48 @@ static void a_follower_defers_only_as_its_leader_has_allowed(void)
     }
 }
 
+/* Commits one more entry by a member's acknowledgement, and returns whether a heartbeat has announced that.
+ */
+static bool announces_next_commit(struct probe *p, bool must_sync)
+{
+    const struct raft_entry entry = {RAFT_NORMAL, SLICE_LIT("entry")};
+    const uint64_t before = probe_status(p).commit;
+    (void)probe_step(p, (struct raft_event){
+                            .type = RAFT_EV_PROPOSE, .must_sync = must_sync, .entries = &entry, .count = 1});
+    CU_ASSERT_EQUAL(probe_sent(p, RAFT_MSG_APPEND)->msg.append.commit, before);
+    probe_response(p, 'B', 3, probe_status(p).pindex, true, PROBE_NOBODY);
+    CU_ASSERT_EQUAL(probe_status(p).commit, probe_status(p).pindex);
+    return announces(p, false);
+}
+
+static void a_busy_leader_announces_a_commit_with_its_next_append(void)
+{
+    struct probe *p = leader_of("ABC");
+    CU_ASSERT(announces_next_commit(p, false) && announces_next_commit(p, false));
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_ANNOUNCE_LATE, .on = true});
+    CU_ASSERT(!announces_next_commit(p, false) && !announces_next_commit(p, false));
+    const int64_t committed_at = p->now;
+    probe_fire(p);
+    CU_ASSERT(announces(p, false) && p->now == committed_at + RAFT_COMMIT_DELAY);
+    CU_ASSERT(announces_next_commit(p, false)); /* The leader has been idle. */
+    CU_ASSERT(announces_next_commit(p, true) && !announces_next_commit(p, false));
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_ANNOUNCE_LATE, .on = false});
+    CU_ASSERT(announces(p, false) && announces_next_commit(p, false));
+    probe_free(p);
+}
+
+static void the_deferral_of_fsyncs_is_never_announced_late(void)
+{
+    struct probe *p = written_leader_of("ABC");
+    (void)probe_step(p, (struct raft_event){.type = RAFT_EV_ANNOUNCE_LATE, .on = true});
+    commit_after(p, 'B', 5, true);
+    CU_ASSERT(commit_after(p, 'C', 5, true) == 5 && announces(p, true));
+    probe_free(p);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_busy_leader_announces_a_commit_with_its_next_append),
+    UNIT_TEST(the_deferral_of_fsyncs_is_never_announced_late),
     UNIT_TEST(a_leader_lets_fsyncs_wait_only_while_receipts_commit),
     UNIT_TEST(a_follower_defers_only_as_its_leader_has_allowed),
     UNIT_TEST(firm_receipts_of_all_members_commit),

@@ -30,6 +30,9 @@ static bool can_hand_over(const struct group_member *m, raft_id to)
 
 void beside_leader_turn(struct consumer_replica *r)
 {
+    /* Of the followers, only one that leads the stream waits for acks, to remove their messages. */
+    group_member_announce_late(&r->member,
+                               !consumer_replica_is_follower(r) && hosted_stream_leads(r->member.stream));
     const uint64_t delivered = consumer_store_state(r->instance.state)->delivered.consumer;
     if (consumer_replica_is_follower(r) || delivered < r->checked_at_delivery)
         r->checked_at_delivery = delivered;

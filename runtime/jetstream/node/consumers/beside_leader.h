@@ -16,7 +16,8 @@
 
 enum { BESIDE_DELIVERIES = 256, BESIDE_MAX = 4 };
 
-/* Begins a handover if one is due. Call it after each turn of the replica. */
+/* Begins a handover if one is due, and lets a leader beside the stream's announce its commits late. Call it
+ * after each turn of the replica. */
 void beside_leader_turn(struct consumer_replica *);
 /* Returns whether the consumer has delivered lately, and is led by the server that leads its stream. */
 bool beside_leader_is_settled(const struct consumer_replica *);

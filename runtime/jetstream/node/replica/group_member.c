@@ -130,6 +130,26 @@ void group_member_follow_replica_ack(struct group_member *m, bool always_synced)
     js_group_notify(m->group, (struct raft_event){.type = RAFT_EV_COMMIT_WRITTEN, .on = on});
 }
 
+static bool all_members_are_midge(const struct group_member *m)
+{
+    const struct raft_status s = js_group_state(m->group);
+    for (uint32_t i = 0; i < s.peers.count; i++) {
+        const struct js_peer *p = js_node_peer(m->node, s.peers.ids[i]);
+        if (p == NULL || !p->is_midge)
+            return false;
+    }
+    return true;
+}
+
+void group_member_announce_late(struct group_member *m, bool on)
+{
+    on = on && all_members_are_midge(m);
+    if (on == m->announces_late)
+        return;
+    m->announces_late = on;
+    js_group_notify(m->group, (struct raft_event){.type = RAFT_EV_ANNOUNCE_LATE, .on = on});
+}
+
 int group_member_join(struct group_member *m, const struct raft_upper *upper)
 {
     m->config.upper = upper;

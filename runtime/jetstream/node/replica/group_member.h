@@ -43,6 +43,7 @@ struct group_member {
     /* The member does not campaign until it has data; see group_member_check_copy. */
     bool awaits_copy;
     bool commits_written;              /* see group_member_follow_replica_ack */
+    bool announces_late;               /* see group_member_announce_late */
     struct raft_assignment assignment; /* as in replica_config */
     int64_t since;                     /* The wall time at which this member began to lead. */
     /* A removed replica that may have the only copy of acknowledged data, or 0; see struct migration. */
@@ -85,6 +86,10 @@ void group_member_check_peers(const struct group_member *);
  * server's `replica_ack`. It is `synced` whatever those say with `always_synced`, and for the streams that
  * docs/durability.md lists. The stream must be open. */
 void group_member_follow_replica_ack(struct group_member *, bool always_synced);
+
+/* Tells the Raft group whether its leader may announce commits late. It never does so to a Go server, which
+ * serves gets without asking the leader. */
+void group_member_announce_late(struct group_member *, bool on);
 
 /* For a leader: returns whether that peer cannot serve and is still being sent entries or messages. Such a
  * peer would not campaign if it were handed the leadership. */

@@ -77,6 +77,12 @@ struct replica_reads {
     /* Asks the group's members for their Raft terms. The replies go to `point`. */
     struct term_probe terms;
     char inbox[8]; /* the random token in the subject of `answers` */
+    /* A leader announces each commit at once until this time, because a follower has asked for its index. */
+    int64_t prompt_until;
+    struct { /* When a follower last asked for that on behalf of its consumers. */
+        int64_t at;
+        uint64_t term, commit;
+    } prompted;
 };
 
 /* Queues a copy of a request, with which `answer` is called in a later turn. If `answer` is

@@ -13,6 +13,9 @@ enum {
     GETS_PER_TURN = 256 /* The most gets that one turn serves. */
 };
 
+/* After a follower's request for the read index, its leader announces each commit at once for so long. */
+#define PROMPT_FOR (10 * NS_PER_SECOND)
+
 /* ---- gets that wait ---- */
 
 struct held_get {
@@ -84,13 +87,31 @@ static bool open_inbox(struct replica_reads *r, uint32_t number, char reply[READ
     return js_subscribe(r->box, r->system, &r->answers, TAG_ANSWER, "$JSC.R.%.8s.*", r->inbox);
 }
 
+static void send_to_leader(struct replica_reads *r, slice reply)
+{
+    char subject[32];
+    snprintf(subject, sizeof subject, "$JSC.READ.%.8s", r->name);
+    send_system(r, slice_str(subject), reply, SLICE_EMPTY);
+}
+
 static void request_index(void *ctx, uint32_t number)
 {
-    struct replica_reads *r = ctx;
-    char subject[32], reply[READS_INBOX];
-    int n = snprintf(subject, sizeof subject, "$JSC.READ.%.8s", r->name);
-    if (open_inbox(r, number, reply))
-        send_system(r, slice_make(subject, (size_t)n), slice_str(reply), SLICE_EMPTY);
+    char reply[READS_INBOX];
+    if (open_inbox(ctx, number, reply))
+        send_to_leader(ctx, slice_str(reply));
+}
+
+/* A consumer that delivers from a follower waits for each commit. While entries arrive, the follower
+ * therefore repeats a request for the read index, without a reply subject. */
+static void request_prompt_commits(struct replica_reads *r, int64_t now)
+{
+    const struct raft_status s = js_group_state(r->member->group);
+    if (r->name[0] == 0 || s.leader == 0 ||
+        (s.term == r->prompted.term &&
+         (s.commit == r->prompted.commit || now - r->prompted.at < PROMPT_FOR / 2)))
+        return;
+    r->prompted = (typeof(r->prompted)){now, s.term, s.commit};
+    send_to_leader(r, SLICE_EMPTY);
 }
 
 static void request_sequences(void *ctx, uint32_t number)
@@ -174,6 +195,8 @@ void reads_receive(struct replica_reads *r, const struct internal_msg *l)
         return;
     switch (l->tag) {
     case TAG_ASKED:
+        r->prompt_until = js_shard_now(r->stream->shard) + PROMPT_FOR;
+        group_member_announce_late(r->member, false);
         send_read_index(r, l->reply);
         return;
     case TAG_ANSWER:
@@ -293,6 +316,9 @@ static bool may_answer(struct replica_reads *r, int64_t now)
 
 void reads_turn(struct replica_reads *r, int64_t now)
 {
+    group_member_announce_late(r->member, r->leader_sub != NULL && now >= r->prompt_until);
+    if (r->leader_sub == NULL && r->stream->consumers.hosted.count > 0)
+        request_prompt_commits(r, now);
     while (r->held.count > 0 && (r->due || may_answer(r, now))) {
         answer_some(r, &r->asked, GETS_PER_TURN, now);
         r->due = r->asked.first != NULL;
