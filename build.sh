@@ -126,7 +126,7 @@ configure() {
 cmd_build() {
     local type=${1:-release} tests=ON
     [ $# -eq 0 ] || shift
-    case $* in programs | product | midge) tests=OFF ;; esac
+    case $type/$* in */programs | */product | */midge | optimized/gen) tests=OFF ;; esac
     configure "$type" "$tests"
     case $type in optimized | deb) tools/optimize.sh "build/$type" midge "build/$type/midge" ;; esac
     say "building $type${1:+: ${*:1:4}}${5:+ and more}"

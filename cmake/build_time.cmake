@@ -57,10 +57,10 @@ function(midge_lower_optimization)
 endfunction()
 
 # midge_precompile(LIBRARY): lets the library use the precompiled system headers. ccache does not cache a
-# compilation that uses them, so a build with a compiler launcher does without.
+# compilation that uses them, so a build with a compiler cache does without.
 function(midge_precompile library)
-    if(NOT CMAKE_BUILD_TYPE STREQUAL "Release" OR NOT CMAKE_C_COMPILER_ID STREQUAL "GNU" OR CMAKE_C_COMPILER_LAUNCHER
-        OR MIDGE_PROFILE)
+    if(NOT CMAKE_BUILD_TYPE STREQUAL "Release" OR NOT CMAKE_C_COMPILER_ID STREQUAL "GNU" OR MIDGE_HAS_COMPILER_CACHE
+        OR MIDGE_PROFILE MATCHES "^(collect|use)$")
         return()
     endif()
     if(NOT TARGET midge-system-headers)

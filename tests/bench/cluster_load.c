@@ -2,7 +2,7 @@
  * line and output as nats-load; CPU time and memory are those of all three.
  *
  * NAME-durable and NAME-lazy differ in `sync_interval`, as in js-load. midge has an acknowledged message on
- * most disks either way. */
+ * most disks either way, except in NAME-written, whose streams have `midge.replica_ack: written`. */
 #include "js_load.h"
 #include "load_line.h"
 
@@ -17,6 +17,7 @@ enum {
     PAYLOAD = 128,
     LARGE = 128 << 10,
     RETRY_MS = 20,
+    WAITING = 6, /* clients that each wait for a reply */
 };
 
 struct trio {
@@ -68,11 +69,13 @@ static const char *ask_until_good(struct trio *t, int server, struct reader *r, 
 /* Returns which server leads it. */
 static int make_stream(struct trio *t, int server, struct reader *r, unsigned number, const char *retention)
 {
-    char subject[64], body[160];
+    char subject[64], body[256];
     snprintf(subject, sizeof subject, "$JS.API.STREAM.CREATE.S%u", number);
     snprintf(body, sizeof body,
-             "{\"name\":\"S%u\",\"subjects\":[\"s.%u\"],\"num_replicas\":3,\"retention\":\"%s\"}", number,
-             number, retention);
+             "{\"name\":\"S%u\",\"subjects\":[\"s.%u\"],\"num_replicas\":3,\"retention\":\"%s\",\"metadata\":"
+             "{%s}}",
+             number, number, retention,
+             strstr(t->name, "-written") != NULL ? "\"midge.replica_ack\":\"written\"" : "");
     ask_until_good(t, server, r, subject, body);
     snprintf(subject, sizeof subject, "$JS.API.STREAM.INFO.S%u", number);
     for (double end = now_seconds() + PATIENCE_S; now_seconds() < end; rest(&t->nets[server], 0.1)) {
@@ -166,6 +169,13 @@ static void play_large(struct trio *t, unsigned window)
 
 #define FETCH "PUB $JS.API.CONSUMER.MSG.NEXT.S0.c _JOB 1\r\n1\r\n"
 
+static void add_consumer(struct trio *t, struct reader *r)
+{
+    ask_until_good(
+        t, 0, r, "$JS.API.CONSUMER.CREATE.S0.c",
+        "{\"stream_name\":\"S0\",\"config\":{\"durable_name\":\"c\",\"ack_policy\":\"explicit\"}}");
+}
+
 static void ack_and_fetch(struct reader *r, const struct frame *f)
 {
     char text[320];
@@ -183,9 +193,7 @@ static void play_worker(struct trio *t, unsigned backlog)
     struct reader *publisher = reader_new(net, "_ACK");
     struct bytes out = {0};
     make_stream(t, 0, publisher, 0, "workqueue");
-    ask_until_good(
-        t, 0, publisher, "$JS.API.CONSUMER.CREATE.S0.c",
-        "{\"stream_name\":\"S0\",\"config\":{\"durable_name\":\"c\",\"ack_policy\":\"explicit\"}}");
+    add_consumer(t, publisher);
     struct reader *worker = reader_new(net, "_JOB");
     rest(net, 0.3);
     fill(publisher->link, PAYLOAD);
@@ -204,6 +212,72 @@ static void play_worker(struct trio *t, unsigned backlog)
     bytes_free(&out);
     reader_free(worker);
     reader_free(publisher);
+}
+
+/* ---- clients that wait ---- */
+
+/* The steps of a job are a publish, a fetch and a confirmed ack. Each begins with the reply to the last. */
+struct waiting {
+    struct reader *reader;
+    struct bytes out;
+    char inbox[16];
+    unsigned steps; /* of a job */
+};
+
+static void take_step(struct waiting *w, const char *ack)
+{
+    char text[512];
+    const uint64_t step = w->reader->count % w->steps;
+    if (step == 0)
+        snprintf(text, sizeof text, "PUB s.0 %s %d\r\n%0*d\r\n", w->inbox, 2 * PAYLOAD, 2 * PAYLOAD, 0);
+    else if (step == 1)
+        snprintf(text, sizeof text, "PUB $JS.API.CONSUMER.MSG.NEXT.S0.c %s 1\r\n1\r\n", w->inbox);
+    else
+        snprintf(text, sizeof text, "PUB %s %s 0\r\n\r\n", ack, w->inbox);
+    bytes_add_str(&w->out, text);
+}
+
+static void on_step_done(struct reader *r, const struct frame *f)
+{
+    struct waiting *w = r->user;
+    if (r->count % w->steps == 1 % w->steps)
+        reader_check_ack(r, f);
+    if (r->count % w->steps == 2 && f->reply[0] == '\0')
+        fail("no job: %s", f->data);
+    take_step(w, f->reply);
+}
+
+static void play_waiting(struct trio *t, unsigned steps)
+{
+    struct waiting clients[WAITING] = {};
+    struct reader *r = reader_new(&t->nets[0], NULL);
+    struct net *net = &t->nets[make_stream(t, 0, r, 0, steps > 1 ? "workqueue" : "limits")];
+    if (steps > 1)
+        add_consumer(t, r);
+    reader_free(r);
+    for (unsigned i = 0; i < WAITING; i++) {
+        struct waiting *w = &clients[i];
+        snprintf(w->inbox, sizeof w->inbox, "_STEP.%u", i);
+        w->steps = steps;
+        w->reader = reader_new(net, w->inbox);
+        w->reader->on_frame = on_step_done;
+        w->reader->user = w;
+        take_step(w, NULL);
+    }
+    rest(net, 0.3);
+    double started = now_seconds(), cpu = cpu_of(t);
+    while (now_seconds() - started < t->seconds) {
+        for (unsigned i = 0; i < WAITING; i++)
+            link_say(net, clients[i].reader->link, &clients[i].out);
+        net_turn(net, 100);
+    }
+    uint64_t jobs = 0;
+    for (unsigned i = 0; i < WAITING; i++) {
+        jobs += clients[i].reader->count / steps;
+        bytes_free(&clients[i].out);
+        reader_free(clients[i].reader);
+    }
+    report_rate(t->name, jobs, now_seconds() - started, cpu_of(t) - cpu);
 }
 
 /* ---- nothing to do ---- */
@@ -283,6 +357,12 @@ static const struct {
     {{"r3-128k-durable", "128 KiB, 8 in flight"}, play_large, 8, "always"},
     {{"r3-128k-lazy", "... with `sync_interval` left alone"}, play_large, 8, "\"2m\""},
     {{"r3-worker", "one worker fetches single jobs from a work queue"}, play_worker, 100, "\"2m\""},
+    {{"r3-one-written", "128 bytes, one at a time, with `written`"}, play_publish, 1, "\"2m\""},
+    {{"r3-200-written", "... 200 without an answer yet"}, play_publish, 200, "\"2m\""},
+    {{"r3-clients-durable", "six clients that each wait for their PubAck"}, play_waiting, 1, "always"},
+    {{"r3-clients-written", "... with `written`"}, play_waiting, 1, "\"2m\""},
+    {{"r3-jobs-durable", "six workers publish, fetch and wait for their ack"}, play_waiting, 3, "always"},
+    {{"r3-jobs-written", "... with `written`"}, play_waiting, 3, "\"2m\""},
     {{"r3-idle", "100 streams that nobody uses"}, play_idle, STREAMS, "\"2m\""},
     {{"r3-death", "the server that leads a stream is killed"}, play_death, DEATHS, "\"2m\""},
 };
