@@ -6,8 +6,9 @@
  *     bench_cloud swaps PORT SECONDS CLIENTS 1             compare-and-set of one key for each client
  *     bench_cloud relay MICROSECONDS FROM_PORT TO_PORT     forwards connections, delayed in each direction
  *
- * A load prints its operations a second, and their mean time in milliseconds. Messages have 1 KiB. All
- * connections use the loopback address. Any error ends the program. */
+ * A load prints its operations a second, and their mean time in milliseconds. Messages have 1 KiB, or as
+ * many bytes as a last argument says. All connections use the loopback address. Any error ends the program.
+ */
 #include <arpa/inet.h>
 #include <math.h>
 #include <netinet/tcp.h>
@@ -22,7 +23,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { CONNS_MAX = 128, PAYLOAD = 1024, BUFFER = 1 << 16, IN_FLIGHT_MAX = 1 << 14 };
+enum { CONNS_MAX = 128, PAYLOAD_MAX = 1 << 18, BUFFER = 2 * PAYLOAD_MAX, IN_FLIGHT_MAX = 1 << 14 };
 
 static _Noreturn void fail(const char *what)
 {
@@ -150,7 +151,8 @@ struct client {
     char in[BUFFER + 1], out[BUFFER];
 };
 
-static char value[PAYLOAD + 1];
+static char value[PAYLOAD_MAX + 1];
+static int payload = 1024;
 static double waited;
 
 static void flush(struct client *c)
@@ -162,7 +164,7 @@ static void flush(struct client *c)
 __attribute__((format(printf, 2, 3))) static void put(struct client *c, const char *fmt, ...)
 {
     va_list args;
-    if (sizeof c->out - c->out_len < (size_t)2 * PAYLOAD)
+    if (c->out_len > 1 << 16)
         flush(c);
     va_start(args, fmt);
     c->out_len += (size_t)vsnprintf(c->out + c->out_len, sizeof c->out - c->out_len, fmt, args);
@@ -173,12 +175,12 @@ static void publish(struct client *c, enum load load)
 {
     char header[96];
     if (load != SWAPS) {
-        put(c, "PUB s.x r.%u %d\r\n%s\r\n", c->number, PAYLOAD, value);
+        put(c, "PUB s.x r.%u %d\r\n%s\r\n", c->number, payload, value);
         return;
     }
     int len = snprintf(header, sizeof header, "NATS/1.0\r\nNats-Expected-Last-Subject-Sequence: %llu\r\n\r\n",
                        c->seq);
-    put(c, "HPUB s.%u r.%u %d %d\r\n%s%s\r\n", c->number, c->number, len, len + PAYLOAD, header, value);
+    put(c, "HPUB s.%u r.%u %d %d\r\n%s%s\r\n", c->number, c->number, len, len + payload, header, value);
 }
 
 static void begin(struct client *c, enum load load)
@@ -246,7 +248,8 @@ static void play(enum load load, long port, double seconds, size_t count, long a
 {
     static struct client clients[CONNS_MAX];
     struct pollfd fds[CONNS_MAX];
-    memset(value, 'v', PAYLOAD);
+    for (int i = 0; i < payload; i++) /* These letters do not compress. */
+        value[i] = (char)('0' + lrand48() % 64);
     for (size_t i = 0; i < count; i++) {
         struct client *c = &clients[i];
         c->number = (unsigned)i;
@@ -286,19 +289,23 @@ static void play(enum load load, long port, double seconds, size_t count, long a
 int main(int argc, char **argv)
 {
     static const char *const names[LOADS] = {"publish", "random", "jobs", "swaps"};
-    long number[4] = {0};
-    for (int i = 2; i < argc && i < 6; i++)
+    long number[5] = {[4] = payload};
+    for (int i = 2; i < argc && i < 7; i++)
         number[i - 2] = strtol(argv[i], NULL, 10);
+    if (number[4] < 1 || number[4] > PAYLOAD_MAX)
+        fail("a message has 1 byte to 256 KiB");
+    payload = (int)number[4];
     signal(SIGPIPE, SIG_IGN);
     prctl(PR_SET_TIMERSLACK, 1UL);
     if (argc == 5 && strcmp(argv[1], "relay") == 0)
         relay((double)number[0] / 1e6, number[1], number[2]);
-    for (enum load load = 0; argc == 6 && load < LOADS; load++) {
+    for (enum load load = 0; (argc == 6 || argc == 7) && load < LOADS; load++) {
         if (strcmp(argv[1], names[load]) == 0 && number[2] > 0 && number[2] <= CONNS_MAX && number[3] > 0) {
             play(load, number[0], strtod(argv[3], NULL), (size_t)number[2], number[3]);
             return 0;
         }
     }
-    fail("usage: bench_cloud publish|random|jobs|swaps PORT SECONDS CLIENTS AMOUNT, or relay MICROSECONDS "
+    fail("usage: bench_cloud publish|random|jobs|swaps PORT SECONDS CLIENTS AMOUNT [BYTES], or relay "
+         "MICROSECONDS "
          "FROM TO");
 }

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """The load of `./build.sh bench cloud-disk`: a cluster of three on disks like a cloud's network volumes.
 
-    cloud_disk.py [--fsync-ms 2] [--rtt-ms 0] [--seconds 2] [--rounds 3] [--baseline PROGRAM] [LOAD...]
+    cloud_disk.py [--fsync-ms 2] [--rtt-ms 0] [--seconds 2] [--rounds 3] [--baseline PROGRAM] [--go-syncs] [LOAD...]
 
 delay_syncs.py adds the time to every fsync, and relays add the round trip between the servers. All clusters run side
 by side, and take turns in each round: midge with `replica_ack: synced` and `written`, the Go server with its defaults,
-and the baseline with its defaults. The `written` cluster also has a sync interval, which only its streams with one
+and the baseline with its defaults. --go-syncs gives the Go server `sync_interval: always`.
+The `written` cluster also has a sync interval, which only its streams with one
 replica use. The clients connect to the stream's leader. A cell has the median of the operations a second and its ratio
 to the Go server's; for requests that arrive at random, the mean time to a PubAck. Without a round trip, the last
 column has the plain publishes on bench_replicator, which shows the machine's limit for `written`. Linux only.
@@ -25,12 +26,16 @@ import growth
 
 DELAY_SYNCS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "delay_syncs.py")
 QUEUE, BUCKET = {"retention": "workqueue"}, {"max_msgs_per_subject": 1, "discard": "new"}
-# The title, the replicas, more of the stream's configuration, and the load, clients and amount of bench_cloud.
+# The title, the replicas, more of the stream's configuration, and the load, clients, amount and size of bench_cloud.
 LOADS = {"r3-1": ("3 replicas, 1 in flight", 3, {}, "publish", 1, 1),
          "r3-16": ("3 replicas, 16 clients", 3, {}, "publish", 16, 1),
          "r3-64": ("3 replicas, 64 clients", 3, {}, "publish", 64, 1),
          "r3-512": ("3 replicas, 512 in flight", 3, {}, "publish", 1, 512),
          "r3-jobs": ("3 replicas, 16 workers: publish, fetch, confirmed ack", 3, QUEUE, "jobs", 16, 1),
+         "r3-128k": ("3 replicas, 8 of 128 KiB in flight", 3, {}, "publish", 1, 8, 128 << 10),
+         "r3-37": ("3 replicas, 37 clients with 3,000 bytes", 3, {}, "publish", 37, 1, 3000),
+         "r3-jobs-3": ("3 replicas, 3 workers with 40 bytes", 3, QUEUE, "jobs", 3, 1, 40),
+         "r3-20k": ("3 replicas, 3 clients with 20 of 20,000 bytes in flight", 3, {}, "publish", 3, 20, 20000),
          "r3-swaps": ("3 replicas, 16 clients: compare-and-set", 3, BUCKET, "swaps", 16, 1),
          "r3-random": ("3 replicas, 2,000 a second at random", 3, {}, "random", 1, 2000),
          "r1-1": ("1 replica, 1 in flight", 1, {}, "publish", 1, 1),
@@ -92,20 +97,20 @@ class Cluster:
 
     def measure(self, load, options):
         """Returns the operations a second, and their mean time in milliseconds."""
-        _, replicas, config, kind, clients, amount = load
+        _, replicas, config, kind, *numbers = load
         self.api("STREAM.CREATE.S", name="S", subjects=["s.>"], num_replicas=replicas, **config)
         if kind == "jobs":
             self.api("CONSUMER.CREATE.S.C", stream_name="S", config={"durable_name": "C", "ack_policy": "explicit"})
             self.leader_of("CONSUMER.INFO.S.C")
         port = self.members[self.leader_of("STREAM.INFO.S")].port()
-        figures = subprocess.check_output([options.load, kind, *map(str, (port, options.seconds, clients, amount))])
+        figures = subprocess.check_output([options.load, kind, *map(str, (port, options.seconds, *numbers))])
         growth.wait_for(lambda: self.members["s0"].try_api("STREAM.DELETE.S") or not self.api("STREAM.NAMES")["total"])
         return [float(figure) for figure in figures.split()]
 
 
 def measure_bare(load: tuple, options: argparse.Namespace) -> list[float]:
     """Returns the same two figures for the bare replicator, or zeros for a load that it cannot play."""
-    _, replicas, _, kind, clients, amount = load
+    _, replicas, _, kind, *numbers = load
     if kind != "publish" or options.rtt_ms:
         return [0, 0]
     with contextlib.ExitStack() as stack:
@@ -113,7 +118,7 @@ def measure_bare(load: tuple, options: argparse.Namespace) -> list[float]:
         delay = [DELAY_SYNCS, str(options.fsync_ms), f"{directory}/syncs"] if options.fsync_ms else []
         process = start(stack, [*delay, options.bare, str(port), directory, str(replicas)], subprocess.PIPE)
         stack.enter_context(process.stdout).readline()
-        figures = subprocess.check_output([options.load, kind, *map(str, (port, options.seconds, clients, amount))])
+        figures = subprocess.check_output([options.load, kind, *map(str, (port, options.seconds, *numbers))])
     return [float(figure) for figure in figures.split()]
 
 
@@ -124,13 +129,15 @@ def main():
     parser.add_argument("--baseline", default=os.environ.get("BASELINE"))
     parser.add_argument("--load", default="build/release/bench/bench_cloud")
     parser.add_argument("--bare", default="build/release/bench/bench_replicator")
+    parser.add_argument("--go-syncs", action="store_true")
     parser.add_argument("--fsync-ms", type=float, default=2)
     parser.add_argument("--rtt-ms", type=float, default=0)
     parser.add_argument("--seconds", type=float, default=2)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("loads", nargs="*", help=", ".join(LOADS))
     options = parser.parse_args()
-    sides = {"Go": (options.go, ""), **({"Baseline": (options.baseline, "")} if options.baseline else {}),
+    sides = {"Go": (options.go, "sync_interval: always" if options.go_syncs else ""),
+             **({"Baseline": (options.baseline, "")} if options.baseline else {}),
              "midge, default": (options.midge, ""),
              "midge, `written` or `2m`": (options.midge, 'replica_ack: written, sync_interval: "2m"')}
     print(f"| Load | {' | '.join(sides)} | Bare |\n| --- |{' ---: |' * (len(sides) + 1)}")
