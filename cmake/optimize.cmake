@@ -56,6 +56,8 @@ function(midge_optimize_source source path)
     endif()
     # Threads lose some counts.
     set(options -fprofile-use -fprofile-correction -Wno-missing-profile)
+    # A core publish runs a thousand times as often as a replicated one, whose code must count as hot too.
+    list(APPEND options --param=hot-bb-count-fraction=1000000)
     # A function that no load calls is optimized as usual, but for size where it mostly waits for peers or an object store.
     if(NOT path MATCHES "^runtime/(raft/|tier/|mqtt/retained/sync|jetstream/(api|group_log|node|raft_groups)/)")
         list(APPEND options -fprofile-partial-training)
