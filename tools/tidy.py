@@ -26,11 +26,17 @@ BOUND = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xcl
 ANALYZER = ["--checks=-clang-analyzer-*"] if SHALLOW else BOUND
 
 
+def read_commands(folder: str) -> str:
+    """Returns the build's compile commands without the flags of the stored profile (cmake/optimize.cmake)."""
+    commands = pathlib.Path(folder, "compile_commands.json").read_text()
+    return re.sub(r"(?: -fprofile-use .*?)? -Wno-coverage-mismatch", "", commands)
+
+
 def flags_by_file(folder: str) -> dict[str, list[str]]:
     """What the preprocessor must know about each file that the build compiles; no path tells which checkout this is."""
     flags = {}
     here = os.getcwd()
-    commands = pathlib.Path(folder, "compile_commands.json").read_text()
+    commands = read_commands(folder)
     for entry in json.loads(commands.replace(f"{here}/", "").replace(f"-I{here} ", "-I. ")):
         words = shlex.split(entry["command"])
         flags[os.path.relpath(entry["file"])] = [w for w in words if re.match("-[DIUf]|-std=", w)]
@@ -39,7 +45,7 @@ def flags_by_file(folder: str) -> dict[str, list[str]]:
 
 def clang_commands(folder: str) -> str:
     """A folder with the build's compile commands, but for the flags that gcc alone knows."""
-    commands = pathlib.Path(folder, "compile_commands.json").read_text()
+    commands = read_commands(folder)
     to = pathlib.Path("build/lint/tidy")
     to.mkdir(parents=True, exist_ok=True)
     gcc_only = r" -mmem(cpy|set)-strategy=\S+| -include \S+/cmake_pch\.h"
