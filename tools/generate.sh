@@ -10,6 +10,6 @@ case $tool in
 ragel) "${RAGEL:-ragel}" -C -G2 ${GEN_NO_LINES:+-L} -I grammar -o "$tmp" "$rel" ;;
 re2c) re2c -c -W -Werror -Wno-nondeterministic-tags -I grammar --no-generation-date ${GEN_NO_LINES:+-i} -o "$tmp" "$rel" ;;
 esac
-# #line directives name the temporary file; name the real one.
-sed -i "s#$(basename "$tmp")#$(basename "$out")#" "$tmp"
+# #line directives name the temporary file; name the real one, in the same way in every checkout.
+sed -i "s#\".*$(basename "$tmp")#\"${out#"$PWD"/}#" "$tmp"
 mv "$tmp" "$out"
