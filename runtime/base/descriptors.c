@@ -237,6 +237,17 @@ static ssize_t lasting_pread(struct disk_file *file, void *buf, size_t len, uint
     return n;
 }
 
+/* Unlike the other calls, this one does not serve a file that has lost its name, which may be another file's
+ * now. */
+static ssize_t lasting_pread_cached(struct disk_file *file, void *buf, size_t len, uint64_t at)
+{
+    struct lasting_file *f = file_of(file);
+    const ssize_t n =
+        begin_call(f) == 0 && !is_unlinked(f) ? disk_pread_cached(f->inner, buf, len, at) : -EAGAIN;
+    end_call(f, false);
+    return n;
+}
+
 static int lasting_stat(struct disk_file *file, struct disk_stat *out)
 {
     struct lasting_file *f = file_of(file);
@@ -477,6 +488,7 @@ static const struct disk_ops budgeted_ops = {
     .open = budgeted_open,
     .close = lasting_close,
     .pread = lasting_pread,
+    .pread_cached = lasting_pread_cached,
     .pwritev = lasting_pwritev,
     .truncate = lasting_truncate,
     .reserve = lasting_reserve,
@@ -602,6 +614,11 @@ size_t descriptors_held(struct disk *disk)
     size_t held = d->held;
     pthread_mutex_unlock(&d->lock);
     return held;
+}
+
+bool descriptors_are_plenty(struct disk *disk)
+{
+    return budgeted_disk_of(disk) != NULL && descriptors_held(disk) < descriptors_budget(disk) / 2;
 }
 
 size_t descriptors_budget(struct disk *disk)

@@ -92,7 +92,8 @@ void kept_attach(struct lasting_file *f, struct disk_file *opened)
     struct budgeted_disk *d = f->disk;
     struct disk_file *kept = NULL;
     pthread_mutex_lock(&d->lock);
-    struct lasting_file *former = next_alias(f, NULL);
+    /* A disposable file would not keep the descriptor again. */
+    struct lasting_file *former = f->flags & DISK_DISPOSABLE ? NULL : next_alias(f, NULL);
     while (former != NULL && former->kept == NULL)
         former = next_alias(f, former);
     bool is_writable = former != NULL && (former->flags & DISK_WRITE) != 0;

@@ -1,30 +1,58 @@
 #include "store/appender.h"
 
+#include "base/huge_pages.h"
+#include "base/memory_budget.h"
+
 #include <stdlib.h>
+
+#define HUGE_FROM    (128u << 10) /* A larger buffer lies on huge pages. */
+#define HUGE_AHEAD   (8u << 20)   /* Pages cost nothing until they are touched, but growing copies them. */
+#define HUGE_DIVISOR 64           /* Huge pages may take this part of a memory limit. */
 
 static size_t partial_page_bytes(const struct appender *a)
 {
     return (size_t)(a->size % DISK_PAGE);
 }
 
-static bool grow(struct appender *a, size_t need)
+static bool affords_huge_pages(const struct appender *a, size_t cap)
 {
-    size_t cap = (size_t)disk_whole_pages(need + need / 2);
-    uint8_t *pages = aligned_alloc(DISK_PAGE, cap);
+    return memory_budget_pressure(a->memory) == MEMORY_AMPLE &&
+           (int64_t)huge_pages_size(cap) <= memory_budget_share(a->memory, HUGE_DIVISOR, INT64_MAX);
+}
+
+/* Frees the buffer, and takes the given one instead, which may be NULL. */
+static void replace_buffer(struct appender *a, uint8_t *pages, size_t cap, bool is_huge)
+{
+    if (a->is_huge)
+        huge_pages_unmap(a->pages, a->cap);
+    else
+        free(a->pages);
+    memory_budget_follow(a->memory, MEMORY_CACHES, (int64_t)a->cap, (int64_t)cap);
+    a->pages = pages;
+    a->cap = cap;
+    a->is_huge = is_huge;
+}
+
+/* Moves the bytes to a buffer of at least `size` bytes. Returns false on allocation failure. */
+static bool resize(struct appender *a, size_t size)
+{
+    const bool is_huge = size > HUGE_FROM && affords_huge_pages(a, size);
+    if (is_huge && size < HUGE_AHEAD && affords_huge_pages(a, HUGE_AHEAD))
+        size = HUGE_AHEAD;
+    const size_t cap = is_huge ? huge_pages_size(size) : (size_t)disk_whole_pages(size);
+    uint8_t *pages = is_huge ? huge_pages_map(cap) : aligned_alloc(DISK_PAGE, cap);
     if (pages == NULL)
         return false;
     if (a->pages != NULL)
         memcpy(pages, a->pages, partial_page_bytes(a) + a->gathered);
-    free(a->pages);
-    a->pages = pages;
-    a->cap = cap;
+    replace_buffer(a, pages, cap, is_huge);
     return true;
 }
 
 uint8_t *appender_room(struct appender *a, size_t n)
 {
     size_t at = partial_page_bytes(a) + a->gathered;
-    a->failed = a->failed || (at + n > a->cap && !grow(a, at + n));
+    a->failed = a->failed || (at + n > a->cap && !resize(a, at + n + (at + n) / 2));
     if (a->failed)
         return NULL;
     a->gathered += n;
@@ -49,18 +77,26 @@ int appender_flush(struct appender *a, struct disk_file *f)
     int rc = a->failed ? -ENOMEM : f == NULL ? -EBADF : a->gathered == 0 ? 0 : write_pages(a, f);
     a->gathered = 0;
     a->failed = false;
+    if (memory_budget_pressure(a->memory) != MEMORY_AMPLE)
+        appender_shrink(a);
     return rc;
+}
+
+void appender_shrink(struct appender *a)
+{
+    if (a->cap > HUGE_FROM && a->gathered == 0)
+        (void)resize(a, DISK_PAGE); /* After an allocation failure the large buffer still serves. */
 }
 
 void appender_restart(struct appender *a, size_t kept_max)
 {
     if (a->cap > kept_max)
-        appender_free(a);
-    *a = (struct appender){.pages = a->pages, .cap = a->cap};
+        replace_buffer(a, NULL, 0, false);
+    a->size = a->gathered = 0;
+    a->failed = false;
 }
 
 void appender_free(struct appender *a)
 {
-    free(a->pages);
-    *a = (struct appender){0};
+    appender_restart(a, 0);
 }

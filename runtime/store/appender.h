@@ -4,11 +4,16 @@
  * is written again, and zeros pad the end. It serves the journal, which is never read while it is written.
  * One thread at a time.
  *
+ * A large buffer lies on huge pages, from which a disk writes faster. While memory is scarce it lies on the
+ * heap, and each flush frees it.
+ *
  * Tests: test_appender */
 #ifndef STORE_APPENDER_H
 #define STORE_APPENDER_H
 
 #include "base/disk.h"
+
+struct memory_budget;
 
 /* Zeroed memory is an appender at the beginning of a file. */
 struct appender {
@@ -17,6 +22,9 @@ struct appender {
     bool failed;     /* An allocation has failed since the last flush. */
     uint8_t *pages;  /* The buffer, which begins with the page that contains offset `size`. */
     size_t cap;
+    bool is_huge; /* The buffer lies on huge pages. */
+    /* The budget that counts the buffer, or NULL. The owner sets it while there is no buffer. */
+    struct memory_budget *memory;
 };
 
 /* Returns room for `n` more bytes, which the caller fills. Returns NULL on allocation failure, and
@@ -25,6 +33,8 @@ uint8_t *appender_room(struct appender *, size_t n);
 /* Writes and syncs the buffered bytes, and drops them from the buffer in any case. Returns 0 or -errno. After
  * a failure the bytes may or may not be in the file, and `size` is unchanged. */
 int appender_flush(struct appender *, struct disk_file *);
+/* Replaces a large buffer by a small one, unless bytes are gathered. */
+void appender_shrink(struct appender *);
 /* Begins another file. It frees the buffer if that has more than `kept_max` bytes. */
 void appender_restart(struct appender *, size_t kept_max);
 void appender_free(struct appender *);

@@ -866,6 +866,17 @@ int journal_confirm(struct journal *j)
     return rc;
 }
 
+void journal_count_memory(struct journal *j, struct memory_budget *memory)
+{
+    assert(j->out.cap == 0);
+    j->out.memory = memory;
+}
+
+void journal_shrink(struct journal *j)
+{
+    appender_shrink(&j->out);
+}
+
 uint64_t journal_generation(const struct journal *j)
 {
     return j->generation;

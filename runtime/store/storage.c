@@ -75,6 +75,7 @@ int storage_open(const struct storage_options *opt, struct storage **out)
     st->dir = must_strdup(opt->dir);
     int rc = journal_open(opt->disk, opt->dir, st->opt.journal_bytes, &st->journal);
     if (rc == 0) {
+        journal_count_memory(st->journal, opt->env != NULL ? opt->env->memory : NULL);
         journal_continue_after(st->journal, opt->last_generation);
         storage_drop_reserve(st); /* The replay may need the space. */
         storage_sync_inherited(st);

@@ -436,8 +436,10 @@ static void confirm_last_group(struct storage *st)
 void storage_confirm_journal(struct storage *st)
 {
     unsigned due = QUIET_DUE;
-    if (atomic_load(&st->quiet) == due && atomic_compare_exchange_strong(&st->quiet, &due, QUIET_DONE))
+    if (atomic_load(&st->quiet) == due && atomic_compare_exchange_strong(&st->quiet, &due, QUIET_DONE)) {
         confirm_last_group(st);
+        journal_shrink(st->journal);
+    }
 }
 
 /* Starts a new journal segment, with an empty list of dirty files. */

@@ -4,6 +4,8 @@
 
 #include "base/duration.h"
 #include "base/turn_work.h"
+#include "store/maintenance.h"
+#include "store/notes.h"
 
 #define BLOCKS_A_CALL  16
 #define LIMITS_A_CALL  10000 /* removals for an update that was abandoned */
@@ -275,4 +277,35 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
         fs->maintain_left = fs->compact_left = 0;
     close_idle(fs, now);
     return rc != STORE_OK ? rc : recorded;
+}
+
+/* Returns true if fs_maintain may have work that has no deadline. Only its rounds tell what sealed blocks
+ * need. */
+static bool has_undated_work(struct file_store *fs)
+{
+    struct store_status status;
+    fs_status(&fs->base, &status);
+    return status.failure != STORE_OK || status.backlog || fs->block_count > 1 || fs_is_busy(fs) ||
+           fs->durable != fs->written || fs->idle_mark != fs->written || fs->unlink_count > 0 ||
+           fs->upkeep.sync_wanted || fs->upkeep.index.len > 0 || fs->gaps != NULL ||
+           fs->unrenewed.count > 0 || fs->inherited.unsaved || fs->over_limits || fs->limit_work.totals ||
+           fs->limit_work.excess > 0 || fs_has_unrecorded(fs) || fs->meta_in_doubt ||
+           store_notes_status(&fs->base).lags || inventory_has_work(fs);
+}
+
+int64_t store_maintenance_due(struct store *s, int64_t now)
+{
+    if (s->kind != STORE_FILE)
+        return STORE_TIME_NONE;
+    struct file_store *fs = fs_of(store_local(s));
+    if (fs->closed || has_undated_work(fs))
+        return now;
+    const struct block *b = last_block(fs);
+    int64_t due = fs->index_stale ? fs->index_due : INT64_MAX;
+    if (fs->sync == STORE_SYNC_INTERVAL && fs->sync_due < due &&
+        (fs->upkeep.synced != fs->written || b->needs_sync || b->new_name || fs->notes != NULL))
+        due = fs->sync_due;
+    if (now - fs->idle_since < IDLE_CLOSE && fs->idle_since + IDLE_CLOSE < due)
+        due = fs->idle_since + IDLE_CLOSE;
+    return due == INT64_MAX ? STORE_TIME_NONE : due;
 }

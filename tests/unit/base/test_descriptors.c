@@ -1,6 +1,6 @@
 /* Lasting files share a budget of descriptors, and behave as open files while they have none. */
 #include "base/blocking.h"
-#include "base/descriptors.h"
+#include "base/descriptors_private.h"
 #include "base/shared_sync.h"
 #include "sim/sim_disk.h"
 #include "sim/sim_file_system.h"
@@ -217,6 +217,35 @@ static void removed_and_disposable_files_are_not_kept(void)
     end(f);
 }
 
+static void a_disposable_reader_leaves_a_kept_descriptor_alone(void)
+{
+    begin(8);
+    struct disk_file *reader;
+    CU_ASSERT(disk_close(create("/d/f")) == 0 && descriptors_kept(disk) == 1);
+    CU_ASSERT_EQUAL_FATAL(disk_open_lasting(disk, "/d/f", DISK_READ | DISK_DISPOSABLE, &reader), 0);
+    tick(10);
+    CU_ASSERT(descriptors_held(disk) == 0 && descriptors_kept(disk) == 1);
+    end(reader);
+}
+
+static void a_cached_read_does_not_serve_a_replaced_file(void)
+{
+    char byte;
+    struct disk_file *reader;
+    begin(8);
+    CU_ASSERT_EQUAL(files_write_plain(disk, "/d/f", SLICE_LIT("old")), STORE_OK);
+    const struct disk_ops *ops = sim_disk_base(sim)->ops;
+    static struct disk_ops cached;
+    cached = *ops;
+    cached.pread_cached = ops->pread;
+    CU_ASSERT_EQUAL_FATAL(disk_open_lasting(disk, "/d/f", DISK_READ | DISK_DISPOSABLE, &reader), 0);
+    CONTAINER_OF(reader, struct lasting_file, base)->inner->ops = &cached;
+    CU_ASSERT(disk_pread_cached(reader, &byte, 1, 0) == 1 && byte == 'o');
+    CU_ASSERT_EQUAL(files_replace(disk, "/d/f", SLICE_LIT("new")), STORE_OK);
+    CU_ASSERT_EQUAL(disk_pread_cached(reader, &byte, 1, 0), -EAGAIN);
+    end(reader);
+}
+
 static void the_error_of_a_background_fsync_reaches_the_owner(void)
 {
     enum { SAME_FILE, NEW_LASTING_FILE, NEW_PLAIN_FILE, OWNERS };
@@ -389,6 +418,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_idle_written_file_stays_open_until_its_fsync),
     UNIT_TEST(the_fsync_of_another_file_with_that_path_counts),
     UNIT_TEST(removed_and_disposable_files_are_not_kept),
+    UNIT_TEST(a_disposable_reader_leaves_a_kept_descriptor_alone),
+    UNIT_TEST(a_cached_read_does_not_serve_a_replaced_file),
     UNIT_TEST(the_error_of_a_background_fsync_reaches_the_owner),
     UNIT_TEST(kept_descriptors_are_bounded_and_no_loop_syncs_them),
     UNIT_TEST(many_kept_descriptors_share_one_sync),

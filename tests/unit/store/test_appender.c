@@ -1,4 +1,6 @@
 /* Appends that pass the system's cache by, on the simulated disk and on the real one. */
+#include "base/huge_pages.h"
+#include "base/memory_budget.h"
 #include "sim/sim_disk.h"
 #include "store/appender.h"
 #include "unit.h"
@@ -77,6 +79,41 @@ static void a_restart_keeps_only_a_small_buffer_and_no_byte(void)
     unlink(path);
 }
 
+static int64_t measure(void *, bool)
+{
+    return 1 << 20;
+}
+
+static void a_large_buffer_has_huge_pages_only_while_memory_is_ample(void)
+{
+    enum { IDLE, TIGHT, SMALL_LIMIT, CASES, LARGE = 200'001, MIB = 1 << 20 };
+    for (int which = 0; which < CASES; which++) {
+        char path[] = "/tmp/appender-XXXXXX";
+        struct memory_budget budget = {.limit = which == SMALL_LIMIT ? 64 * MIB : 128 * MIB,
+                                       .measure = measure};
+        struct appender a = {.memory = &budget};
+        struct disk_file *f;
+        close(mkstemp(path));
+        CU_ASSERT_EQUAL_FATAL(disk_open(disk_posix(), path, FLAGS, &f), 0);
+        gather(&a, LARGE);
+        CU_ASSERT(appender_flush(&a, f) == 0 && a.is_huge == (which != SMALL_LIMIT));
+        CU_ASSERT(!a.is_huge || ((uintptr_t)a.pages % HUGE_PAGE == 0 && a.cap == HUGE_PAGE));
+        CU_ASSERT(budget.parts[MEMORY_CACHES] > (int64_t)a.cap - (64 << 10));
+        budget.pressure = which == TIGHT ? MEMORY_TIGHT : MEMORY_AMPLE;
+        gather(&a, 7);
+        CU_ASSERT_EQUAL(appender_flush(&a, f), 0);
+        if (which != TIGHT)
+            appender_shrink(&a);
+        CU_ASSERT(!a.is_huge && a.cap == DISK_PAGE && budget.parts[MEMORY_CACHES] == 0);
+        gather(&a, LARGE); /* The partial page has moved with each buffer. */
+        CU_ASSERT(appender_flush(&a, f) == 0 && holds(disk_posix(), path, 2 * LARGE + 7, true));
+        disk_close(f);
+        appender_free(&a);
+        CU_ASSERT_EQUAL(budget.parts[MEMORY_CACHES], 0);
+        unlink(path);
+    }
+}
+
 /* As with a disk whose sectors are larger than our pages. */
 static void what_the_system_refuses_goes_through_its_cache(void)
 {
@@ -117,6 +154,7 @@ static void a_power_cut_spares_what_shares_a_page_with_the_next_piece(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(pieces_of_any_length_follow_each_other),
     UNIT_TEST(a_restart_keeps_only_a_small_buffer_and_no_byte),
+    UNIT_TEST(a_large_buffer_has_huge_pages_only_while_memory_is_ample),
     UNIT_TEST(what_the_system_refuses_goes_through_its_cache),
     UNIT_TEST(a_power_cut_spares_what_shares_a_page_with_the_next_piece),
 };

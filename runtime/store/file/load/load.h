@@ -59,6 +59,7 @@ void places_note(struct block *, uint64_t seq, uint64_t at, int64_t ts, struct s
 /* Scans the block's whole plain content for tombstones (records of deleted messages), and updates the block's
  * figures about them. */
 void tombstones_learn(struct block *, slice plain);
+void places_close_reader(struct places *);
 void places_forget(struct block *); /* Frees the block's table of window positions, and its cached windows. */
 
 /* ---- part.c ---- */
@@ -75,8 +76,11 @@ struct file_part {
 struct file_part block_file_part(const struct block *, uint64_t at, uint64_t end);
 /* Reads the part into `out`, decrypted and decompressed. The key may be NULL. With `cached`, it returns
  * STORE_AGAIN unless the page cache has the bytes. */
-enum store_rc part_read(struct disk *, const char *path, const struct crypt_key *, const struct file_part *,
-                        bool cached, struct byte_buf *out);
+enum store_rc part_read(struct disk_file *, const struct crypt_key *, const struct file_part *, bool cached,
+                        struct byte_buf *out);
+/* Opens the file, and reads the part as part_read does without `cached`. */
+enum store_rc part_read_path(struct disk *, const char *path, const struct crypt_key *,
+                             const struct file_part *, struct byte_buf *out);
 /* Reads `len` bytes from an open file, with `cached` as for part_read. Returns STORE_CORRUPT if the file is
  * too short. */
 enum store_rc part_read_exactly(struct disk_file *, bool cached, uint64_t at, uint8_t *to, size_t len);

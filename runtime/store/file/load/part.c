@@ -32,20 +32,14 @@ enum store_rc part_read_exactly(struct disk_file *f, bool cached, uint64_t at, u
                               : STORE_CORRUPT;
 }
 
-enum store_rc part_read(struct disk *disk, const char *path, const struct crypt_key *key,
-                        const struct file_part *e, bool cached, struct byte_buf *out)
+enum store_rc part_read(struct disk_file *f, const struct crypt_key *key, const struct file_part *e,
+                        bool cached, struct byte_buf *out)
 {
-    struct disk_file *f;
     struct byte_buf bytes = {0};
     uint8_t *to = buf_room(&bytes, e->len);
     if (to == NULL)
         return STORE_NO_MEMORY;
-    int disk_rc = disk_open(disk, path, DISK_READ, &f);
-    enum store_rc rc = files_rc(disk_rc);
-    if (disk_rc == 0) {
-        rc = part_read_exactly(f, cached, e->at, to, e->len);
-        disk_close(f);
-    }
+    enum store_rc rc = part_read_exactly(f, cached, e->at, to, e->len);
     bytes.len = e->len;
     if (rc == STORE_OK && key != NULL && !crypt_block(key, e->at, to, to, e->len))
         rc = STORE_NO_MEMORY;
@@ -57,5 +51,17 @@ enum store_rc part_read(struct disk *disk, const char *path, const struct crypt_
         return rc;
     }
     buf_free(&bytes);
+    return rc;
+}
+
+enum store_rc part_read_path(struct disk *disk, const char *path, const struct crypt_key *key,
+                             const struct file_part *e, struct byte_buf *out)
+{
+    struct disk_file *f;
+    enum store_rc rc = files_rc(disk_open(disk, path, DISK_READ, &f));
+    if (rc != STORE_OK)
+        return rc;
+    rc = part_read(f, key, e, false, out);
+    disk_close(f);
     return rc;
 }

@@ -7,6 +7,13 @@
 #define WINDOW_RECORDS 32u
 #define WINDOW_BYTES   (16u << 10)
 
+void places_close_reader(struct places *p)
+{
+    if (p->reader != NULL)
+        disk_close(p->reader);
+    p->reader = NULL;
+}
+
 void places_forget(struct block *b)
 {
     struct places *p = &b->places;
@@ -15,6 +22,7 @@ void places_forget(struct block *b)
         if (p->place[i].window != NULL)
             image_free(b->fs->host.cache, p->place[i].window);
     }
+    places_close_reader(p);
     free(p->place);
     free(p->piece);
     places_drop_signatures(p);

@@ -7,6 +7,7 @@
  * whole. */
 #include "store/file/load/load.h"
 
+#include "base/descriptors.h"
 #include "base/turn_work.h"
 #include "store/file/load/unreadable.h"
 
@@ -120,6 +121,29 @@ size_t windows_wanted(const struct block *b, size_t i, uint64_t most, struct spa
 /* The most bytes that the owner reads and decompresses itself when a job could do it. */
 #define INLINE_READ_MAX (64u << 10)
 
+/* Reads a part from the page cache. The file stays open for the next part, unless descriptors are scarce or
+ * the read has failed. */
+static enum store_rc read_cached_part(struct block *b, const struct crypt_key *key, const struct file_part *e,
+                                      struct byte_buf *out)
+{
+    struct disk *disk = b->fs->host.disk;
+    struct disk_file *file = b->places.reader;
+    const bool stays_open = file != NULL || descriptors_are_plenty(disk);
+    if (file == NULL) {
+        char path[DISK_PATH_MAX];
+        block_path(b, ".blk", path);
+        const int opened = stays_open ? disk_open_lasting(disk, path, DISK_READ | DISK_DISPOSABLE, &file)
+                                      : disk_open(disk, path, DISK_READ, &file);
+        if (opened < 0)
+            return files_rc(opened);
+    }
+    b->places.reader = file;
+    const enum store_rc rc = part_read(file, key, e, true, out);
+    if (rc != STORE_OK || !stays_open)
+        places_close_reader(&b->places);
+    return rc;
+}
+
 /* Reads window `i` synchronously. With `cached` it returns STORE_AGAIN unless the part is small and in the
  * page cache. */
 static enum store_rc read_window(struct block *b, size_t i, bool cached, struct image **out)
@@ -135,10 +159,13 @@ static enum store_rc read_window(struct block *b, size_t i, bool cached, struct 
     SCOPED_BUF bytes = {0};
     char path[DISK_PATH_MAX];
     enum store_rc rc = block_load_key(b);
-    block_path(b, ".blk", path);
-    if (rc == STORE_OK)
-        rc = part_read(b->fs->host.disk, path, b->fs->encrypted && !b->plain_file ? &b->key : NULL, &e,
-                       cached, &bytes);
+    const struct crypt_key *key = b->fs->encrypted && !b->plain_file ? &b->key : NULL;
+    if (rc == STORE_OK && cached) {
+        rc = read_cached_part(b, key, &e, &bytes);
+    } else if (rc == STORE_OK) {
+        block_path(b, ".blk", path);
+        rc = part_read_path(b->fs->host.disk, path, key, &e, &bytes);
+    }
     if (rc == STORE_OK)
         rc = windows_adopt(b, i, e.plain, buf_view(&bytes));
     *out = b->places.place[i].window;

@@ -2,16 +2,14 @@
 #include "store/file/state/state.h"
 
 #include "base/array.h"
+#include "base/huge_pages.h"
 #include "base/must.h"
 #include "base/prefetch.h"
 #include "base/memory_budget.h"
 
-#include <sys/mman.h>
-
 #define CAP_MIN      4096u
 #define SPARE_MIN    (1u << 20)
 #define JUMP_TO_FULL (2u << 20) /* an image that grew so far will fill its block */
-#define HUGE_PAGE    (2u << 20)
 #define POOL_STEP    (64u << 10)
 #define RESTS_MAX    5     /* store_cache_rest: what nobody has read for so long goes */
 #define RESTED_MAX   128   /* images that one call looks at */
@@ -50,13 +48,54 @@ static size_t budget_now(struct store_cache *c)
     return unused > c->budget ? unused : c->budget;
 }
 
+/* Returns the bytes that the images being written may take under a memory limit. The spares may take as
+ * many. */
+static size_t writers_budget(const struct store_cache *c)
+{
+    const size_t quarter = c->pool != NULL ? c->pool->budget / 4 : 0;
+    return c->budget > quarter ? c->budget : quarter;
+}
+
 bool cache_affords(const struct store_cache *c, size_t bytes)
 {
-    if (c->pool == NULL || c->pool->memory == NULL ||
-        (bytes > 0 && c->spare != NULL && c->spare->cap >= bytes))
+    if (c->pool == NULL || c->pool->memory == NULL)
         return true;
-    size_t quarter = c->pool->budget / 4;
-    return c->rings[0].used + bytes <= (c->budget > quarter ? c->budget : quarter);
+    for (const struct image_buf *b = c->spares; bytes > 0 && b != NULL; b = b->next_spare) {
+        if (b->cap >= bytes)
+            return true;
+    }
+    return c->rings[0].used + bytes <= writers_budget(c);
+}
+
+static bool memory_is_ample(const struct store_cache *c)
+{
+    return c->pool == NULL || memory_budget_pressure(c->pool->memory) == MEMORY_AMPLE;
+}
+
+static void set_spare_bytes(struct store_cache *c, size_t bytes)
+{
+    if (c->pool != NULL)
+        memory_budget_follow(c->pool->memory, MEMORY_CACHES, (int64_t)c->spare_bytes, (int64_t)bytes);
+    c->spare_bytes = bytes;
+}
+
+static struct image_buf *take_spare(struct store_cache *c, struct image_buf **at)
+{
+    struct image_buf *b = *at;
+    *at = b->next_spare;
+    set_spare_bytes(c, c->spare_bytes - b->cap);
+    return b;
+}
+
+/* Frees the spares that have waited for at least so many rests. */
+static void free_spares(struct store_cache *c, unsigned rests)
+{
+    for (struct image_buf **at = &c->spares; *at != NULL;) {
+        if (c->rests - (*at)->spared >= rests)
+            image_buf_release(take_spare(c, at));
+        else
+            at = &(*at)->next_spare;
+    }
 }
 
 void store_cache_free(struct store_cache *c)
@@ -67,53 +106,25 @@ void store_cache_free(struct store_cache *c)
         atomic_fetch_sub_explicit(&c->pool->used, c->pooled, memory_order_relaxed);
         memory_budget_follow(c->pool->memory, MEMORY_CACHES, (int64_t)c->pooled, 0);
     }
-    if (c->spare != NULL)
-        image_buf_release(c->spare);
+    free_spares(c, 0);
     free(c);
 }
 
 size_t store_cache_memory(const struct store_cache *c)
 {
-    return c->rings[0].used + c->rings[1].used + c->draft_bytes + (c->spare != NULL ? c->spare->cap : 0);
-}
-
-static size_t whole_pages(size_t cap)
-{
-    return (cap + HUGE_PAGE - 1) / HUGE_PAGE * HUGE_PAGE;
-}
-
-/* Large ones on large pages where there are any: the first touch of small pages costs more than filling them.
- * They are not the heap's, which they would leave full of holes. */
-static bool bytes_new(struct image_buf *b)
-{
-    b->mapped = b->cap >= HUGE_PAGE;
-    if (!b->mapped) {
-        b->bytes = malloc(b->cap);
-        return b->bytes != NULL;
-    }
-    size_t len = whole_pages(b->cap);
-    uint8_t *p = mmap(NULL, len + HUGE_PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    if (p == MAP_FAILED)
-        return false;
-    size_t before = (HUGE_PAGE - (uintptr_t)p % HUGE_PAGE) % HUGE_PAGE;
-    if (before > 0)
-        munmap(p, before);
-    munmap(p + before + len, HUGE_PAGE - before);
-    b->bytes = p + before;
-    (void)madvise(b->bytes, len, MADV_HUGEPAGE); /* only advice */
-    return true;
+    return c->rings[0].used + c->rings[1].used + c->draft_bytes + c->spare_bytes;
 }
 
 static struct image_buf *buf_new(struct store_cache *c, size_t cap)
 {
-    if (c->spare != NULL && c->spare->cap >= cap && c->spare->cap / 4 <= cap) {
-        struct image_buf *b = c->spare;
-        c->spare = NULL;
-        return b;
+    for (struct image_buf **at = &c->spares; cap >= SPARE_MIN / 4 && *at != NULL; at = &(*at)->next_spare) {
+        if ((*at)->cap >= cap && (*at)->cap / 4 <= cap)
+            return take_spare(c, at);
     }
     struct image_buf *b = must_malloc(sizeof *b);
-    *b = (struct image_buf){.cap = cap, .refs = 1};
-    if (!bytes_new(b)) {
+    *b = (struct image_buf){.cap = cap, .refs = 1, .mapped = cap >= HUGE_PAGE};
+    b->bytes = b->mapped ? huge_pages_map(cap) : malloc(cap);
+    if (b->bytes == NULL) {
         free(b);
         return NULL;
     }
@@ -125,28 +136,30 @@ void image_buf_release(struct image_buf *b)
     if (--b->refs > 0)
         return;
     if (b->mapped)
-        munmap(b->bytes, whole_pages(b->cap));
+        huge_pages_unmap(b->bytes, b->cap);
     else
         free(b->bytes);
     free(b);
 }
 
-/* A large buffer is kept for the next block: mapping 8 MiB again costs more than filling it. Of two the
- * larger one is: else a first small one would stay that nobody wants, and each of the next be mapped and
- * unmapped.
- */
-static void buf_recycle(struct store_cache *c, struct image_buf *b)
+/* Large buffers are kept for the next blocks, because mapping 8 MiB again costs more than filling it. The
+ * largest ones stay, and at least one, because they can stand in for the others. */
+void image_buf_recycle(struct store_cache *c, struct image_buf *b)
 {
-    bool keep = b->refs == 1 && b->cap >= SPARE_MIN && b->cap <= (size_t)2 * STORE_BLOCK_MAX &&
-                (c->spare == NULL || c->spare->cap < b->cap) &&
-                (c->pool == NULL || memory_budget_pressure(c->pool->memory) == MEMORY_AMPLE);
-    struct image_buf *gone = keep ? c->spare : b;
-    if (keep) {
-        c->spare = b;
-        c->spared = c->rests;
+    if (b->refs > 1 || b->cap < SPARE_MIN || b->cap > (size_t)2 * STORE_BLOCK_MAX || !memory_is_ample(c)) {
+        image_buf_release(b);
+        return;
     }
-    if (gone != NULL)
-        image_buf_release(gone);
+    b->spared = c->rests;
+    b->next_spare = c->spares;
+    c->spares = b;
+    set_spare_bytes(c, c->spare_bytes + b->cap);
+    while (c->spares->next_spare != NULL && c->spare_bytes > writers_budget(c)) {
+        struct image_buf **smallest = &c->spares;
+        for (struct image_buf **at = smallest; *at != NULL; at = &(*at)->next_spare)
+            smallest = (*at)->cap <= (*smallest)->cap ? at : smallest;
+        image_buf_release(take_spare(c, smallest));
+    }
 }
 
 static void ring_remove(struct image *m)
@@ -218,7 +231,7 @@ void image_free(struct store_cache *c, struct image *m)
 {
     ring_remove(m);
     c->rings[m->lasting].used -= m->charged;
-    buf_recycle(c, m->buf);
+    image_buf_recycle(c, m->buf);
     free(m->offsets);
     struct block *b = m->block;
     if (b->image == m)
@@ -244,7 +257,7 @@ bool image_room(struct store_cache *c, struct image *m, size_t n)
     if (bigger == NULL)
         return false;
     memcpy(bigger->bytes, m->buf->bytes, m->len);
-    buf_recycle(c, m->buf); /* a write under way keeps its own reference */
+    image_buf_recycle(c, m->buf); /* a write under way keeps its own reference */
     m->buf = bigger;
     return true;
 }
@@ -280,6 +293,8 @@ static void trim(struct store_cache *c, const struct image *keep)
 {
     struct store_ring *passing = &c->rings[0], *lasting = &c->rings[1];
     size_t budget = budget_now(c);
+    if (!memory_is_ample(c))
+        free_spares(c, 0);
     /* All threads that read sequentially share a quarter of the pool. */
     size_t most = c->pool != NULL && budget > c->pool->budget / 4 * 3 ? budget - c->pool->budget / 4 * 3 : 0;
     trim_ring(c, passing, most > c->budget / 4 ? most : c->budget / 4, keep);
@@ -339,10 +354,7 @@ void store_cache_rest(struct store_cache *c)
         rest_ring(c, &c->rings[i].ends);
     if (c->pool != NULL)
         trim(c, NULL);
-    if (c->spare != NULL && c->rests - c->spared > RESTS_MAX) {
-        image_buf_release(c->spare);
-        c->spare = NULL;
-    }
+    free_spares(c, RESTS_MAX + 1);
 }
 
 /* The caller reads the record next. The prefetch loads its first cache lines in parallel. */

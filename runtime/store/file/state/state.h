@@ -70,6 +70,8 @@ void image_settled(struct store_cache *, struct block *);
 /* Returns false if, under a memory limit, the images being written leave no room for so many more bytes. */
 bool cache_affords(const struct store_cache *, size_t bytes);
 void image_buf_release(struct image_buf *);
+/* Works like image_buf_release on the cache's thread, and may keep the buffer for another image. */
+void image_buf_recycle(struct store_cache *, struct image_buf *);
 /* Index of the first message record with sequence >= seq; m->count when there is none. */
 size_t image_lower_bound(const struct image *m, uint64_t seq);
 

@@ -52,6 +52,8 @@ struct image_buf {
     size_t cap;
     unsigned refs;
     bool mapped; /* The bytes are a memory mapping, and not from the heap. */
+    struct image_buf *next_spare;
+    unsigned spared; /* The cache's `rests` when the buffer became a spare. */
 };
 
 /* A block's plain content in memory, or a part of it: the last block's bytes from `base` on, or a window
@@ -90,10 +92,10 @@ struct store_cache {
     struct store_cache_pool *pool; /* The shared pool, or NULL. */
     size_t pooled;                 /* The bytes that this cache has added to pool->used. */
     unsigned rests;                /* how often store_cache_rest was called */
-    unsigned spared;               /* The value of `rests` when `spare` was set. */
     /* Indexed by image.lasting. The first ring gets at most a quarter of the budget. */
     struct store_ring rings[2];
-    struct image_buf *spare;
+    struct image_buf *spares; /* The large buffers that wait for the next images, newest first. */
+    size_t spare_bytes;
     size_t draft_bytes; /* The memory of the draft summaries (summary_build.c). */
     /* For each kind, the queue of the jobs of all stores that use the cache. Only the first may be
      * running. */
@@ -153,6 +155,8 @@ struct places {
     /* For a compressed block: the offsets of its pieces, or NULL if they are not known. */
     struct envelope_piece *piece;
     size_t piece_count;
+    /* The block's file, which stays open for the next windows (window.c), or NULL. */
+    struct disk_file *reader;
 };
 
 /* A skip starts a new block if the block would get more deleted sequences than this. */

@@ -213,6 +213,9 @@ static bool take_result(struct file_store *fs, int rc)
     fs->inventory.due |= named != 0 || (synced && !grew && !has_edits && !is_last(b));
     if (rc == 0 && grew && !journaled && fs->sync == STORE_SYNC_ALWAYS)
         inventory_note_direct(b, c->write.at);
+    if (c->held != NULL) /* The image may have outgrown its buffer during the write. */
+        image_buf_recycle(fs->host.cache, c->held);
+    c->held = NULL;
     release_job(fs);
     if (safe) {
         fs->backlog -= end - b->durable;

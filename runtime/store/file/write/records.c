@@ -115,6 +115,20 @@ static size_t begin_tail(struct store_cache *c, struct block *b, size_t n)
     return n > TAIL_IMAGE_CAPACITY || !cache_affords(c, TAIL_IMAGE_CAPACITY) ? n : TAIL_IMAGE_CAPACITY;
 }
 
+/* Returns the capacity for the image of the block after `sealed`, which takes `n` bytes. A busy stream would
+ * otherwise copy that image at each doubling. */
+static size_t first_capacity(const struct block *sealed, size_t n)
+{
+    const struct image *m = sealed->image;
+    const struct store_cache *c = sealed->fs->host.cache;
+    const size_t full = (size_t)sealed->fs->block_size;
+    if (m == NULL || m->buf->cap < TAIL_IMAGE_CAPACITY || n >= TAIL_IMAGE_CAPACITY)
+        return n;
+    if (m->len > TAIL_IMAGE_CAPACITY && n < full && cache_affords(c, full))
+        return full;
+    return cache_affords(c, TAIL_IMAGE_CAPACITY) ? TAIL_IMAGE_CAPACITY : n;
+}
+
 static enum store_rc make_room(struct file_store *fs, size_t n, struct block **out)
 {
     struct block *b = last_block(fs);
@@ -123,10 +137,7 @@ static enum store_rc make_room(struct file_store *fs, size_t n, struct block **o
         enum store_rc rc = fs_new_block(fs);
         if (rc != STORE_OK)
             return rc;
-        /* A busy stream would otherwise copy its new image at each of ten doublings. */
-        if (b->image != NULL && b->image->buf->cap >= TAIL_IMAGE_CAPACITY && n < TAIL_IMAGE_CAPACITY &&
-            cache_affords(fs->host.cache, TAIL_IMAGE_CAPACITY))
-            room = TAIL_IMAGE_CAPACITY;
+        room = first_capacity(b, n);
         /* The new block gets a draft (a summary that is built during the appends) only if the sealed block
          * has kept most of its messages. Otherwise the new block is likely to be compacted, which discards
          * the draft. */

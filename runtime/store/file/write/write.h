@@ -215,6 +215,7 @@ void inventory_note_direct(const struct block *, uint64_t at);
 void inventory_submit(struct file_store *);
 /* Allows another write after a failure. Returns true if changes wait for the next commit. */
 bool inventory_maintain(struct file_store *);
+bool inventory_has_work(const struct file_store *); /* Changes wait, even if they cannot be written now. */
 /* Updates blocks.db so that it no longer requires the blocks that have left the store, or the sizes of those
  * with `shrinks` set. The upkeep job must not be in flight before the call. If this call starts that job, the
  * caller waits for it and calls again. */

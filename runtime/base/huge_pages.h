@@ -1,0 +1,22 @@
+/* huge_pages.h: maps large buffers on huge pages, where the system has them.
+ *
+ * The first touch of small pages costs more than filling them, and a direct write from them has many
+ * segments. The buffers are not the heap's, which they would leave full of holes. Any thread. */
+#ifndef BASE_HUGE_PAGES_H
+#define BASE_HUGE_PAGES_H
+
+#include <stddef.h>
+
+#define HUGE_PAGE ((size_t)2 << 20)
+
+/* Returns the size of the mapping that holds `size` bytes. */
+static inline size_t huge_pages_size(size_t size)
+{
+    return (size + HUGE_PAGE - 1) / HUGE_PAGE * HUGE_PAGE;
+}
+
+/* Returns an aligned mapping for huge_pages_unmap, or NULL on allocation failure. */
+void *huge_pages_map(size_t size);
+void huge_pages_unmap(void *, size_t size);
+
+#endif
