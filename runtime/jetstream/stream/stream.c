@@ -8,6 +8,7 @@
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/stream/purge_report_private.h"
 #include "jetstream/stream/sync.h"
+#include "store/maintenance.h"
 #include "store/sync_mode.h"
 #include "store/tail.h"
 
@@ -544,7 +545,9 @@ void stream_log_may_end(struct stream *s, bool may)
     s->log_may_end = may;
 }
 
-/* Runs the store's maintenance: every second while the store changes, and otherwise at doubling intervals. */
+/* Runs the store's maintenance: every second while the store changes, at doubling intervals while it has
+ * work left, and otherwise only at its deadlines. The owner maintains each store at least once a minute too.
+ */
 static void maintain(struct stream *s, int64_t now)
 {
     struct store_progress p;
@@ -563,7 +566,12 @@ static void maintain(struct stream *s, int64_t now)
         retention_retry(s);
     removals_repeat(s, now);
     s->maintain_every = s->maintain_every < MAINTAIN_MAX ? s->maintain_every * 2 : MAINTAIN_MAX;
-    s->maintain_at = now + s->maintain_every;
+    const int64_t wall = stream_wall(s, now), due = store_maintenance_due(s->store, wall);
+    const bool has_work = s->rewound || s->consumer_registry.owes_sweep || s->postponed_removals > 0;
+    if (has_work || (due != STORE_TIME_NONE && due - wall < s->maintain_every))
+        s->maintain_at = now + s->maintain_every;
+    else
+        s->maintain_at = due == STORE_TIME_NONE ? due : now + (due - wall);
 }
 
 void stream_when_ready(struct stream *s, stream_done_fn fn, void *ctx)

@@ -62,6 +62,10 @@ struct stream_control {
     unsigned pins;     /* see hosted_stream_pin */
     bool awaits_unpin; /* `last` has run, and has found the released stream pinned. */
     struct epoch_node dead;
+
+    /* These fields belong to the shard's tick. */
+    struct stream_control *next_watched, **watched_link;
+    int64_t index_bytes; /* The size of the stream's subject index, as last added to the memory budget. */
 };
 
 /* ==== stream_life.c */
@@ -139,6 +143,10 @@ void js_shard_begin(struct js_shard *);
 void js_shard_stop(struct js_shard *);
 /* Maintains the stream's store in the next turns, in rotation with the others, until it has no backlog. */
 void js_shard_queue_upkeep(struct js_shard *, struct hosted_stream *);
+/* Makes the shard's next tick visit an open stream, whose store may have changed. */
+void js_shard_watch(struct hosted_stream *);
+/* Ends that for a stream that has closed, and takes its subject index out of the memory budget. */
+void js_shard_unwatch(struct hosted_stream *);
 
 /* ==== task.c: runs the tasks of the JetStream API (api/api.h). The tasks of one stream start in order, and
  * each returns as JS_EVENT_RESULT. */

@@ -154,9 +154,10 @@ bool hosted_stream_prepare(struct hosted_stream *h, const struct stream_config *
                            struct js_failure *why)
 {
     JS_ASSERT_OWNER(h->shard);
-    if (!is_listed(h))
+    if (!is_listed(h)) {
         DLIST_PUSH(&h->shard->streams, h, next, link);
-    else
+        h->shard->stream_count++;
+    } else
         forget_last_engine(h);
     hosted_stream_publish_role(h, replica_leads(h->replica));
     h->engine = hosted_engine_new(h, c, created);
@@ -307,6 +308,7 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     stream_free(h->engine);
     h->engine = NULL;
     hosted_stream_set_state(h, HOSTED_STREAM_CLOSED);
+    js_shard_unwatch(h);
     js_confirm_close(h);
     js_goals_abandon(h);
     js_task_abandon(h);
@@ -330,6 +332,7 @@ void hosted_stream_release(struct hosted_stream *h)
                 w->at = h->next;
         }
         DLIST_UNLINK(h, next, link);
+        h->shard->stream_count--;
     }
     assert(h->control->predecessor == NULL);
     hosted_stream_set_state(h, HOSTED_STREAM_RELEASED);

@@ -68,6 +68,7 @@ void hosted_stream_run(struct hosted_stream *h)
     }
     int64_t now = js_shard_now(h->shard);
     bool was_ready = stream_ready(h->engine);
+    js_shard_watch(h);
     for (size_t i = 0; h->has_new_clock && i < h->consumers.hosted.count; i++)
         hosted_consumer_wake(h->consumers.hosted.items[i].value);
     h->has_new_clock = false;
@@ -109,6 +110,7 @@ void hosted_stream_maintain(struct hosted_stream *h, int64_t now)
     JS_ASSERT_OWNER(h->shard);
     if (!hosted_stream_is_open(h))
         return;
+    js_shard_watch(h);
     store_drop_lost(stream_store(h->engine));
     stream_forget_accepted_loss(h->engine);
     /* The store logs a failure, and retries. */

@@ -1,12 +1,15 @@
 /* The periodic maintenance of a shard's stores, and the end of its streams (control.h). */
 #include "base/descriptors.h"
 #include "base/fence.h"
+#include "base/list.h"
 #include "jetstream/node/control/control.h"
 #include "store/storage_stop.h"
 #include "store/subject_index.h"
 #include "jetstream/node/replica/replica.h"
 
-#define MAINTAINED_MAX 64 /* The most streams that one tick maintains. */
+#define MAINTAINED_MIN 64 /* The streams that one tick maintains in rotation, unless that takes too long. */
+#define ROTATION_TICKS 60 /* The most ticks of one rotation. */
+#define PROBES_MAX     64 /* The most stores that probe the disk in one tick. */
 
 static struct store_status status_of(const struct hosted_stream *h)
 {
@@ -45,50 +48,83 @@ void js_shard_queue_upkeep(struct js_shard *s, struct hosted_stream *h)
         net_arm(s->loop, &s->round, env_mono_ns(s->loop->env) + 1, on_round, s);
 }
 
-/* Lets stores that cannot write probe the disk, so that the health check recovers without a publish. Queues
- * the stores that have a backlog, and wakes the tiers that have to free the disk. */
-static void visit_stores(struct js_shard *s, int64_t now)
+static void count_index(struct hosted_stream *h)
 {
+    struct store *store = hosted_stream_is_open(h) ? store_local(stream_store(h->engine)) : NULL;
+    const struct subject_index *index = store != NULL ? store->ops->index(store) : NULL;
+    const int64_t bytes = index != NULL ? (int64_t)subject_index_memory(index) : 0;
+    if (bytes != h->control->index_bytes)
+        memory_budget_add(h->shard->loop->env->memory, MEMORY_INDEXES, bytes - h->control->index_bytes);
+    h->control->index_bytes = bytes;
+}
+
+void js_shard_watch(struct hosted_stream *h)
+{
+    if (h->control->watched_link == NULL)
+        DLIST_PUSH(&h->shard->watched, h->control, next_watched, watched_link);
+}
+
+void js_shard_unwatch(struct hosted_stream *h)
+{
+    DLIST_UNLINK(h->control, next_watched, watched_link);
+    count_index(h);
+}
+
+/* Lets a store that cannot write probe the disk, so that the health check recovers without a publish. Queues
+ * a store that has a backlog, and wakes a tier that has to free the disk. */
+static void visit_store(struct hosted_stream *h, unsigned *probes, int64_t now)
+{
+    if (status_of(h).failure != STORE_OK && (*probes)++ < PROBES_MAX)
+        hosted_stream_maintain(h, now);
+    if (!hosted_stream_is_open(h))
+        return;
+    const struct store_status status = status_of(h);
+    count_index(h);
+    if (status.backlog)
+        js_shard_queue_upkeep(h->shard, h);
+    if (status.backlog || status.failure != STORE_OK || stream_tier(h->engine) != NULL)
+        js_shard_watch(h);
+    stream_tier_watch_disk(h->engine);
+    if (h->replica != NULL && replica_lacks_tier(h->replica))
+        replica_check_lag(h->replica); /* A leader does not check its lag in its own turns. */
+}
+
+/* A visit may add or remove any stream, so the streams leave their list first. */
+static void visit_watched(struct js_shard *s, int64_t now)
+{
+    struct stream_control *due = s->watched;
     unsigned probes = 0;
-    for (struct hosted_stream *h = s->streams; h != NULL; h = h->next) {
-        if (status_of(h).failure != STORE_OK && probes++ < MAINTAINED_MAX)
-            hosted_stream_maintain(h, now);
-        if (status_of(h).backlog)
-            js_shard_queue_upkeep(s, h);
-        stream_tier_watch_disk(hosted_stream_is_open(h) ? h->engine : NULL);
-        if (h->replica != NULL && hosted_stream_is_open(h) && replica_lacks_tier(h->replica))
-            replica_check_lag(h->replica); /* A leader does not check its lag in its own turns. */
+    s->watched = NULL;
+    if (due != NULL)
+        due->watched_link = &due;
+    while (due != NULL) {
+        struct stream_control *c = due;
+        DLIST_UNLINK(c, next_watched, watched_link);
+        visit_store(c->stream, &probes, now);
     }
 }
 
-static void count_indexes(struct js_shard *s)
+/* Maintains the next streams in rotation. That finds the work that no change has announced, such as a block
+ * whose fsync has failed. */
+static void maintain_next(struct js_shard *s, int64_t now)
 {
-    struct memory_budget *budget = s->loop->env->memory;
-    int64_t bytes = 0;
-    for (const struct hosted_stream *h = s->streams; budget != NULL && h != NULL; h = h->next) {
-        struct store *store = hosted_stream_is_open(h) ? store_local(stream_store(h->engine)) : NULL;
-        const struct subject_index *index = store != NULL ? store->ops->index(store) : NULL;
-        bytes += index != NULL ? (int64_t)subject_index_memory(index) : 0;
+    const size_t share = s->stream_count / ROTATION_TICKS + 1;
+    struct hosted_stream *h = s->next_maintained != NULL ? s->next_maintained : s->streams;
+    for (size_t n = 0; h != NULL && (n < MAINTAINED_MIN || n < share); n++) {
+        hosted_stream_maintain(h, now);
+        h = h->next;
     }
-    memory_budget_add(budget, MEMORY_INDEXES, bytes - s->index_bytes);
-    s->index_bytes = bytes;
+    s->next_maintained = h;
 }
 
-/* Maintains the next streams in rotation: compression, compaction and index.db. */
 static void on_tick(void *ctx)
 {
     struct js_shard *s = ctx;
     js_clock_follow(s);
     int64_t now = js_shard_now(s);
-    struct hosted_stream *h = s->next_maintained != NULL ? s->next_maintained : s->streams;
-    for (unsigned n = 0; h != NULL && n < MAINTAINED_MAX; n++) {
-        hosted_stream_maintain(h, now);
-        h = h->next;
-    }
-    s->next_maintained = h;
-    visit_stores(s, now);
+    maintain_next(s, now);
+    visit_watched(s, now);
     store_cache_rest(s->host.cache);
-    count_indexes(s);
     if (s->loop->index == 0)
         descriptors_close_idle(s->host.disk);
     if (s == s->node->api_shard && fence_check(disk_fence(s->host.disk)) != 0)

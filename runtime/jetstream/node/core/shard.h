@@ -59,8 +59,7 @@ struct js_shard {
     struct net_task poll; /* collects the completions of the storage threads */
     atomic_bool poll_posted;
     struct net_timer tick;
-    /* The bytes of the shard's subject indexes, as last added to the memory budget. */
-    int64_t index_bytes;
+    struct stream_control *watched;      /* The open streams that the next tick visits; upkeep.c. */
     struct js_cluster_time cluster_time; /* The cluster's time, which the shard's replicated streams use. */
     /* [any] The wall clock minus the monotonic clock, in ns; see shard.c. */
     _Atomic int64_t clock_offset;
@@ -73,6 +72,7 @@ struct js_shard {
     struct long_work upkeep;          /* the stores that have a backlog of maintenance */
     bool stopped;                     /* all streams are released, and nothing may be opened */
     atomic_bool over;                 /* An atomic duplicate of `stopped`, for jobs on other threads. */
+    unsigned stream_count;            /* The length of `streams`. */
     struct js_open_jobs open_jobs[2]; /* indexed by js_open_job.recovers */
     struct js_throttle throttle;
     struct js_stream_list awaiting_groups;
