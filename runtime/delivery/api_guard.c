@@ -104,6 +104,11 @@ static bool is_plainly_local(const struct share *share, slice subject)
     return share == NULL || (share->mappings == NULL && !share_may_import(share, subject));
 }
 
+bool api_guard_is_local_initial(const struct account *a, uint8_t initial)
+{
+    return initial != '_' && is_plainly_local(account_share(a), slice_make(&initial, 1));
+}
+
 static bool is_call(void *, struct account *, slice subject)
 {
     return api_guard_is_call(subject);

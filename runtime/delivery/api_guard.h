@@ -31,6 +31,8 @@ static inline bool api_guard_is_inbox(slice subject)
     return slice_starts(subject, SLICE_LIT("_INBOX")) || slice_starts(subject, SLICE_LIT("_R_."));
 }
 
+/* [online] Returns true if no subject with this first byte can reach the API. */
+bool api_guard_is_local_initial(const struct account *, uint8_t initial);
 bool api_guard_follow(struct delivery *, struct account *, slice subject);
 /* [online] Returns whether a publish on the subject, which may be empty, can reach the API: directly, or
  * through mappings and service imports. The match of the current message stays valid. */

@@ -130,6 +130,7 @@ void consumer_update(struct consumer *c, struct consumer_config *config, int64_t
     struct consumer_config old = c->config;
     int64_t pause = paused_until(c);
     consumer_prepare_update(c, config, now);
+    end_calm(c);
     c->config = *config;
     *config = old;
     const struct consumer_policy policy = consumer_policy_of(&c->config, c->stream->config);

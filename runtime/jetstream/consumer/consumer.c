@@ -121,6 +121,7 @@ void consumer_adopt_times(struct consumer_store *s, int64_t wall)
 
 bool decide(struct consumer *c, const struct consumer_entry *e, int64_t now)
 {
+    end_calm(c);
     enum store_rc rc = consumer_apply(c->store, e, wall_of(c, now));
     flush_soon(c, now);
     /* The message's dead letter is about to be sent, so the state is flushed at once. */
@@ -144,6 +145,7 @@ bool remark(struct consumer *c, struct remark r, int64_t now)
     const struct remark old = remark_on(c, r.kind, r.key);
     if (old.a == r.a && old.b == r.b && slice_eq(old.text, r.text))
         return true;
+    end_calm(c);
     enum store_rc rc = consumer_store_remark(c->store, &r);
     flush_soon(c, now);
     if (rc != STORE_OK)

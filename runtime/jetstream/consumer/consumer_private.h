@@ -232,6 +232,7 @@ struct consumer {
     struct codec_out original; /* the restored headers of the last redriven message */
     int64_t inherits_until;    /* Until then, dead letters that fail have failed under the previous leader. */
     bool unread;               /* no client has used the consumer since its backlog was reported */
+    bool *is_calm;             /* The owner's flag (consumer_check_calm), or NULL. */
 
     struct waiting waiting;
     int64_t last_ticket, checked_ticket; /* see sink.check_replica */
@@ -316,6 +317,12 @@ static inline struct remark remark_on(const struct consumer *c, enum remark_kind
 static inline const struct seqmap *remarked(const struct consumer *c, enum remark_kind kind)
 {
     return remarks_of(&state_of(c)->remarks, kind);
+}
+/* Call this for each change that can make consumer_is_calm false. */
+static inline void end_calm(const struct consumer *c)
+{
+    if (c->is_calm != NULL)
+        *c->is_calm = false;
 }
 static inline bool awaits_reset(const struct consumer *c)
 {

@@ -112,6 +112,7 @@ static void open_queues(struct consumer *c)
     if (c->dead == NULL) {
         c->dead = must_calloc(1, sizeof *c->dead);
         c->dead->incomplete = true;
+        end_calm(c);
     }
 }
 

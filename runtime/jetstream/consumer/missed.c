@@ -45,6 +45,7 @@ static int count(struct consumer *c, uint64_t messages, bool are_lost, int64_t n
     struct missed *m = &c->missed;
     const bool warns = !is_replaced_value(c);
     m->count += warns ? messages : 0;
+    end_calm(c);
     if (warns && are_lost)
         m->lost_at = now > 0 ? now : 1;
     if (c->settings.dead_letter.len == 0)

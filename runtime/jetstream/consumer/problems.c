@@ -54,6 +54,7 @@ void check_readers(struct consumer *c, int64_t now)
         return;
     }
     c->unread = true;
+    end_calm(c);
 }
 
 /* A message that the store would have to read first has not been written or read lately. */
@@ -76,6 +77,7 @@ void consumer_inherit_problems(struct consumer *c, int64_t followed, int64_t now
                 s->acked_at < idle_before &&
                 (consumer_state_unacked(s) == 0 || longest_ack_wait(c) <= UNREAD_AFTER) &&
                 is_next_older(c, idle_before);
+    end_calm(c);
 }
 
 bool is_unread(const struct consumer *c, int64_t now)
@@ -218,6 +220,21 @@ void consumer_find_problems(const struct consumer *c, int64_t now, struct findin
         report_unread(c, about, sink);
     else if (!consumer_paused(c, now))
         find_late_acks(c, about, sink);
+}
+
+/* Each finding of consumer_find_problems needs one of these conditions to be false. */
+bool consumer_is_calm(const struct consumer *c)
+{
+    const struct consumer_state *s = state_of(c);
+    return !awaits_reset(c) && c->dead == NULL && c->order == NULL && !is_ordered(c) &&
+           s->redelivered.count == 0 && c->workers.withheld == 0 && c->missed.lost_at == 0 && !c->unread &&
+           !c->config.sourcing;
+}
+
+void consumer_check_calm(struct consumer *c, bool *is_calm)
+{
+    c->is_calm = is_calm;
+    *is_calm = consumer_is_calm(c);
 }
 
 uint64_t consumer_deliveries_of(const struct consumer *c, uint64_t seq)

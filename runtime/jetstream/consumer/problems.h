@@ -15,6 +15,11 @@ void consumer_inherit_problems(struct consumer *, int64_t followed, int64_t now)
  * number of messages. */
 void consumer_find_problems(const struct consumer *, int64_t now, struct finding about,
                             const struct finding_sink *);
+/* Returns true if the consumer is *calm*: it has no problem, and time alone cannot give it one. */
+bool consumer_is_calm(const struct consumer *);
+/* Sets *is_calm to that result. The consumer clears the flag at any change that may end its calm, so the flag
+ * must outlive it. */
+void consumer_check_calm(struct consumer *, bool *is_calm);
 /* Returns how often an unacknowledged message was delivered. A finding of PROBLEM_MESSAGE_STUCK has the
  * sequence of its message as its stamp. */
 uint64_t consumer_deliveries_of(const struct consumer *, uint64_t seq);

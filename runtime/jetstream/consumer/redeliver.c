@@ -55,6 +55,7 @@ static void schedule_ack_check(struct consumer *c, int64_t at)
 void rebuild_ack_timeouts(struct consumer *c, int64_t at)
 {
     const struct seqmap *pending = &state_of(c)->pending;
+    end_calm(c); /* An undo can bring pending messages back. */
     due_heap_free(&c->due);
     if (pending->count == 0 || c->config.ack_wait <= 0)
         return;

@@ -135,6 +135,7 @@ void workers_withhold(struct consumer *c, const struct store_msg *m, const struc
         return;
     const slice entry = r != NULL ? deny_entry_of(r, m->subject) : SLICE_EMPTY;
     w->withheld = m->seq;
+    end_calm(c);
     free(w->deny_entry);
     w->deny_entry =
         entry.len > 0 && codec_headers_value_is_valid(entry) ? must_text(entry.ptr, entry.len) : NULL;

@@ -1,6 +1,7 @@
 /* Finds the problems of a shard's streams and consumers (view_problems.h). */
 #include "jetstream/node/view_problems.h"
 
+#include "base/prefetch.h"
 #include "delivery/api_guard.h"
 #include "jetstream/config/metadata.h"
 #include "jetstream/consumer/problems.h"
@@ -18,6 +19,7 @@
 
 /* The streams and consumers that one step checks. A stream's consumers are all checked in the same step. */
 #define ITEMS_PER_STEP     256
+#define PREFETCH_AHEAD     8 /* consumers */
 #define WITHHELD_REPORT_NS (60 * NS_PER_SECOND)
 #define OVERDUE_REPORT_NS  (5 * NS_PER_SECOND)
 
@@ -170,6 +172,28 @@ static void check_publishes(const struct hosted_stream *h, struct finding about,
                        (unsigned long long)service.mqtt_refusals);
 }
 
+/* Returns true if the consumer at this position is calm, and its deliver subject cannot reach the API. A scan
+ * then skips it, and so the cache misses in its engine. */
+static bool can_skip_consumer(const struct hosted_stream *h, size_t i)
+{
+    const struct names *all = &h->consumers.hosted;
+    const struct hosted_consumer *c = all->items[i].value;
+    if (i + PREFETCH_AHEAD < all->count)
+        prefetch(&((const struct hosted_consumer *)all->items[i + PREFETCH_AHEAD].value)->is_calm);
+    /* This check runs only in the simulations. */
+    assert(!h->shard->loop->env->one_thread || !c->is_calm || consumer_is_calm(c->engine));
+    return c->is_calm &&
+           (c->target_initial == 0 || api_guard_is_local_initial(h->account, c->target_initial));
+}
+
+static void check_calm(struct hosted_consumer *c)
+{
+    const slice target = consumer_config(c->engine)->deliver_subject;
+    consumer_check_calm(c->engine, &c->is_calm);
+    c->target_initial = target.len == 0 || api_guard_is_inbox(target) ? 0 : target.ptr[0];
+    c->is_calm &= target.len == 0 || target.ptr[0] != 0;
+}
+
 /* Reports a republish destination or deliver subject that leads to the JetStream API. With wildcards, that
  * may hold for only some messages, so a recently withheld message counts too. */
 static void check_targets(const struct hosted_stream *h, struct finding about,
@@ -185,6 +209,8 @@ static void check_targets(const struct hosted_stream *h, struct finding about,
                        LOG_SLICE(about.subject));
     for (size_t i = 0; i < h->consumers.hosted.count; i++) {
         const struct hosted_consumer *c = h->consumers.hosted.items[i].value;
+        if (can_skip_consumer(h, i))
+            continue;
         about.subject = consumer_config(c->engine)->deliver_subject;
         if (api_guard_reaches_api(d, h->account, about.subject))
             problem_report(sink, PROBLEM_TARGET_IS_API, about, "its consumer %.*s delivers to %.*s",
@@ -264,7 +290,10 @@ static size_t check_consumers(const struct hosted_stream *h, struct finding abou
     bool is_stopped = (damage.is_broken || damage.rests) && !hosted_stream_leads(h);
     hosted_consumers_find_failed(h, report_failed_consumer, &(struct consumer_search){about, sink});
     for (size_t i = 0; i < h->consumers.hosted.count; i++) {
-        const struct hosted_consumer *c = h->consumers.hosted.items[i].value;
+        struct hosted_consumer *c = h->consumers.hosted.items[i].value;
+        if (!is_stopped && can_skip_consumer(h, i))
+            continue;
+        check_calm(c);
         about.consumer = h->consumers.hosted.items[i].name;
         struct silencer silencer,
             not_unread = {{pass_unless_silenced, &not_unread}, sink, {.has[PROBLEM_CONSUMER_UNREAD] = true}};

@@ -834,6 +834,7 @@ struct hosted_consumer *hosted_consumer_start(struct hosted_stream *s, slice nam
     if (ok && consumer_instance_set_initial_state(&c->instance, s, from->initial, why) &&
         start_engine(c, name, config, created, from->replica != NULL ? from->state : c->instance.state,
                      why)) {
+        c->is_calm = false;
         names_put(&s->consumers.hosted, consumer_name(c->engine), c);
         if (c->early.queue.first != NULL)
             early_pulls_release(c);

@@ -124,6 +124,10 @@ struct hosted_consumer {
     struct sub *subs[10]; /* indexed by the tag of their messages */
     struct net_task run;
     bool run_queued;
+    /* Scans for problems may skip the consumer (view_streams.c). `target_initial` is then the first byte of
+     * its deliver subject, or 0 if it has none or that is an inbox. */
+    bool is_calm;
+    uint8_t target_initial;
     enum hosted_consumer_state state;
     struct net_timer timer;
     struct net_timer retry; /* repeats a delivery that met backpressure */
