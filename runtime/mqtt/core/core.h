@@ -151,6 +151,13 @@ static inline int64_t mqtt_backoff(int64_t waited)
 {
     return waited > NS_PER_SECOND ? NS_PER_SECOND / 4 : waited / 4 + NS_PER_SECOND / 1000;
 }
+/* The shortest pause before a refused request is repeated. mqtt_backoff is added to it. */
+#define MQTT_REFUSAL_PAUSE (NS_PER_SECOND / 100)
+/* Returns why a request or a pause could not be started. */
+static inline const char *mqtt_why_unsent(const struct net_loop *l)
+{
+    return l->stopping ? "server shutdown" : "out of memory";
+}
 /* [loop] Returns whether the account has a subscription to exactly `pattern`, which ends in a wildcard, on
  * this server or another. */
 bool mqtt_is_served(struct mqtt_host *h, struct net_loop *l, struct account *a, slice pattern);

@@ -20,7 +20,6 @@
 enum { API_OPEN_MAX = 256, WRITES_OPEN_MAX = 8192, BYTES_PER_WEIGHT = 8192, CONSUMER_WEIGHT = 16 };
 
 #define TIMEOUT_PER_WEIGHT (NS_PER_SECOND / 20)
-#define REFUSAL_PAUSE      (NS_PER_SECOND / 100)
 #define REFUSAL_DEFERRAL   NS_PER_SECOND
 #define REPLY_MAX          ((uint64_t)128 << 20)
 
@@ -153,7 +152,7 @@ static int64_t reply_timeout_of(const struct mqtt_pending_request *call)
 static void pause_after_failure(struct mqtt_pending_request *call)
 {
     wake_after(call, is_retried_automatically(call)
-                         ? REFUSAL_PAUSE + mqtt_backoff(call->loop->now - call->asked)
+                         ? MQTT_REFUSAL_PAUSE + mqtt_backoff(call->loop->now - call->asked)
                          : 0);
 }
 

@@ -1,46 +1,38 @@
 /* Publishes the live copy of a message, and lets its acknowledgement wait for the stream that captures it
  * (mqtt/delivery/capture_request.h).
  *
- * A connection's messages for one stream form a *lane*, and are pipelined. After a transient error or a
- * missing reply only the oldest is repeated. When that has been stored, the others are sent again.
+ * A connection's messages for one stream form a *lane*, which is a pipeline (core/pipeline.h).
  *
  * A server that does not know the streams has a lane for each subject. It also asks the leader of the queues,
  * which replies in the stream's place if there is none.
  *
  * An MQTT 3.1.1 client repeats a refused message of QoS 1 on each new connection. So a connection's first
  * such message for a stream is a *trial*: the copy for the sessions and the client's later packets wait for
- * the stream's reply, in a lane for SILENCE at most. */
-#include "base/list.h"
+ * the stream's reply, in a lane for MQTT_SILENCE at most. */
 #include "base/must.h"
+#include "mqtt/core/pipeline.h"
 #include "mqtt/delivery/capture_request.h"
 #include "mqtt/publish/publish.h"
 
 #include <midge/subject.h>
 #include <stdlib.h>
 
-#define SILENCE                (2 * NS_PER_SECOND)
-#define REPLY_TIMEOUT_PER_BYTE 6000 /* ns */
-#define TICK                   (NS_PER_SECOND / 4)
-#define REFUSAL_PAUSE          (NS_PER_SECOND / 100)
+#define TICK (NS_PER_SECOND / 4)
 
 struct capture {
-    struct capture *next;
+    struct mqtt_piped piped; /* first */
     struct mqtt_capture_lane *lane;
     struct mqtt_ack *ack;
-    struct mqtt_message *message;
-    struct mqtt_pending_request *call; /* NULL: it has ended, or has been refused for now */
-    uint64_t id;                       /* 0: the stream cannot recognize a repeat */
-    uint32_t number;
-    bool was_taken, has_ended;
+    uint64_t id; /* 0: the stream cannot recognize a repeat */
+    bool was_taken;
 };
 
 struct mqtt_capture_lane {
+    /* Must be the first member. Its `pause` leads to the next check, and ends the lane when the loop stops.
+     */
+    struct mqtt_pipeline pipe;
     struct mqtt_capture_lane *next;
     struct client *client;
-    struct capture *first, *last;
-    struct mqtt_pending_request *pause; /* the next check; it also ends the lane when the loop stops */
-    /* When the first message became the first, and when it was last sent. */
-    int64_t progress_at, tried_at;
     uint32_t key, numbered;
     bool has_repeated;
 };
@@ -55,9 +47,9 @@ static struct mqtt_captor find_captor(const struct mqtt_account *a, const struct
     return c;
 }
 
-static size_t size_of(const struct capture *x)
+static struct mqtt_ack *ack_of(const struct mqtt_piped *p)
 {
-    return sizeof *x + x->message->subject.len + mqtt_message_size(x->message);
+    return ((const struct capture *)p)->ack;
 }
 
 /* ---- trials ---- */
@@ -170,8 +162,8 @@ static bool send_attempt(struct capture *x, enum mqtt_attempt attempt, struct or
     struct mqtt_account *a = mqtt_of(c)->account;
     const struct queue_order order = {.store = x->lane->key,
                                       .publisher = mqtt_of(c)->captures.publisher,
-                                      .number = x->number,
-                                      .is_first = x->lane->first == x};
+                                      .number = x->piped.number,
+                                      .is_first = x->lane->pipe.first == &x->piped};
     uint8_t text[MQTT_CAPTURE_ID + sizeof ".MS." + QUEUE_ORDER_TEXT], token[QUEUE_ORDER_TEXT];
     char room[MQTT_REPLY_MAX], subject[MQTT_NAME];
     struct codec_out middle = codec_out_on(text, sizeof text);
@@ -180,7 +172,7 @@ static bool send_attempt(struct capture *x, enum mqtt_attempt attempt, struct or
     codec_out_put(&middle, SLICE_LIT(".MS."));
     codec_out_put(&middle, queue_order_write(&order, token));
     const char kind[] = {'C', (char)attempt, '\0'};
-    const struct mqtt_request q = {.kind = kind, .hash = codec_out_slice(&middle), .handle = &x->call};
+    const struct mqtt_request q = {.kind = kind, .hash = codec_out_slice(&middle), .handle = &x->piped.call};
     struct mqtt_capture request = {.reply = mqtt_expect_reply(a, c->conn.loop, &q, on_reply, x, room),
                                    .is_repeat = attempt == MQTT_ATTEMPT_REPEAT,
                                    .is_beyond_leaf = !is_certain && a->store_is_remote};
@@ -201,41 +193,30 @@ static void repeat(struct capture *x)
 {
     const struct mqtt_account *a = mqtt_of(x->lane->client)->account;
     const struct mqtt_settings settings = mqtt_settings_now(a->host);
-    const struct mqtt_message *m = x->message;
+    const struct mqtt_message *m = x->piped.message;
     const struct mqtt_captor captor = find_captor(a, &settings, m->subject);
-    x->has_ended = captor.stream == 0;
-    if (!x->has_ended && (x->call == NULL || x->id != 0 || !x->was_taken))
+    x->piped.has_ended = captor.stream == 0;
+    if (!x->piped.has_ended && (x->piped.call == NULL || x->id != 0 || !x->was_taken))
         (void)send_attempt(x, MQTT_ATTEMPT_REPEAT, &(struct origin){.from = FROM_INTERNAL},
                            &(struct message){.subject = m->subject, .hdr = m->hdr, .data = m->payload},
                            captor.is_certain);
 }
 
-static bool check_after(struct mqtt_capture_lane *l, int64_t delay)
-{
-    mqtt_cancel(&l->pause);
-    return mqtt_pause(mqtt_of(l->client)->account, l->client->conn.loop, delay, on_tick, l, &l->pause);
-}
-
 static void free_lane(struct mqtt_capture_lane *l)
 {
-    struct mqtt_capture_lane **at = &mqtt_of(l->client)->captures.lanes;
-    while (*at != l)
-        at = &(*at)->next;
-    *at = l->next;
-    mqtt_cancel(&l->pause);
+    SLIST_UNLINK(&mqtt_of(l->client)->captures.lanes, l, next);
+    mqtt_cancel(&l->pipe.pause);
     free(l);
 }
 
 /* Settles the first capture's acknowledgement, which may add captures. */
 static void end_first(struct mqtt_capture_lane *l)
 {
-    struct capture *x = l->first;
+    struct capture *x = (struct capture *)l->pipe.first;
     struct mqtt_ack *a = x->ack;
-    l->first = x->next;
-    l->progress_at = l->tried_at = l->client->conn.loop->now;
-    mqtt_of(l->client)->captures.bytes -= size_of(x);
-    mqtt_cancel(&x->call);
-    mqtt_message_drop(x->message);
+    mqtt_pipeline_pop(&l->pipe);
+    mqtt_of(l->client)->captures.bytes -= x->piped.size;
+    mqtt_message_drop(x->piped.message);
     free(x);
     end_trial(a, false);
     mqtt_ack_settle(a);
@@ -247,17 +228,17 @@ static void advance(struct mqtt_capture_lane *l)
 {
     struct client *c = l->client;
     net_conn_hold(&c->conn);
-    while (l->first != NULL && l->first->has_ended) {
-        while (l->first != NULL && l->first->has_ended)
+    while (l->pipe.first != NULL && l->pipe.first->has_ended) {
+        while (l->pipe.first != NULL && l->pipe.first->has_ended)
             end_first(l);
-        const bool resends = l->first != NULL && (l->has_repeated || l->first->call == NULL);
+        const bool resends = l->pipe.first != NULL && (l->has_repeated || l->pipe.first->call == NULL);
         l->has_repeated = false;
-        for (struct capture *x = l->first; resends && x != NULL; x = x->next) {
-            if (!x->has_ended)
-                repeat(x);
+        for (struct mqtt_piped *p = l->pipe.first; resends && p != NULL; p = p->next) {
+            if (!p->has_ended)
+                repeat((struct capture *)p);
         }
     }
-    if (l->first == NULL)
+    if (l->pipe.first == NULL)
         free_lane(l);
     net_conn_unhold(&c->conn);
 }
@@ -267,10 +248,10 @@ static void give_up(struct mqtt_capture_lane *l, const char *why, bool is_timeou
 {
     struct mqtt_js_response failure = MQTT_FAILURE(why);
     failure.outcome = MQTT_TRANSIENT;
-    for (struct capture *x = l->first; x != NULL; x = x->next) {
-        if (!x->has_ended)
-            (is_timeout ? report_failure : mqtt_ack_fail)(x->ack, &failure);
-        x->has_ended = true;
+    for (struct mqtt_piped *p = l->pipe.first; p != NULL; p = p->next) {
+        if (!p->has_ended)
+            (is_timeout ? report_failure : mqtt_ack_fail)(ack_of(p), &failure);
+        p->has_ended = true;
     }
     advance(l);
 }
@@ -279,8 +260,8 @@ static void give_up(struct mqtt_capture_lane *l, const char *why, bool is_timeou
  * client returns to repeat the PUBREL. */
 static bool is_abandoned(const struct mqtt_capture_lane *l)
 {
-    for (const struct capture *x = l->first; x != NULL; x = x->next) {
-        if (!x->ack->dropped || (x->ack->session != NULL && !x->ack->session->is_wanted))
+    for (const struct mqtt_piped *p = l->pipe.first; p != NULL; p = p->next) {
+        if (!ack_of(p)->dropped || (ack_of(p)->session != NULL && !ack_of(p)->session->is_wanted))
             return false;
     }
     return true;
@@ -289,17 +270,16 @@ static bool is_abandoned(const struct mqtt_capture_lane *l)
 static void on_tick(void *ctx, const struct mqtt_reply *)
 {
     struct mqtt_capture_lane *l = ctx;
-    struct capture *x = l->first;
-    const int64_t now = l->client->conn.loop->now;
-    for (struct capture *y = x; now - l->progress_at >= SILENCE && y != NULL; y = y->next)
-        end_trial(y->ack, false);
-    if (is_abandoned(l) || !check_after(l, TICK)) {
-        give_up(l, l->client->conn.loop->stopping ? "server shutdown" : "out of memory", false);
-    } else if (now - l->progress_at >= mqtt_of(l->client)->host->api_timeout) {
+    struct capture *x = (struct capture *)l->pipe.first;
+    const int64_t waited = mqtt_pipeline_waited(&l->pipe);
+    for (const struct mqtt_piped *p = l->pipe.first; waited >= MQTT_SILENCE && p != NULL; p = p->next)
+        end_trial(ack_of(p), false);
+    if (is_abandoned(l) || !mqtt_pipeline_pause(&l->pipe, TICK, on_tick)) {
+        give_up(l, mqtt_why_unsent(l->pipe.loop), false);
+    } else if (waited >= mqtt_of(l->client)->host->api_timeout) {
         give_up(l, "it has not replied within js_api_timeout", true);
-    } else if (x->call == NULL ||
-               now - l->tried_at >= SILENCE + (int64_t)size_of(x) * REPLY_TIMEOUT_PER_BYTE) {
-        l->tried_at = now;
+    } else if (x->piped.call == NULL || mqtt_pipeline_is_overdue(&l->pipe, MQTT_SILENCE)) {
+        l->pipe.tried_at = l->pipe.loop->now;
         l->has_repeated = true;
         repeat(x);
         advance(l);
@@ -316,14 +296,15 @@ static void on_reply(void *ctx, const struct mqtt_reply *reply)
     const bool is_final =
         answer.outcome != MQTT_TRANSIENT && (answer.outcome != MQTT_FULL || !is_on_trial(x->ack) ||
                                              x->ack->dropped || mqtt_of(l->client)->acks == x->ack);
-    x->has_ended |= stored || is_final;
+    x->piped.has_ended |= stored || is_final;
     if (!stored && is_final)
         report_failure(x->ack, &answer);
     free(answer.memory);
-    if (x->has_ended)
+    if (x->piped.has_ended)
         advance(l);
-    else if (x == l->first &&
-             !check_after(l, REFUSAL_PAUSE + mqtt_backoff(l->client->conn.loop->now - l->progress_at)))
+    else if (&x->piped == l->pipe.first &&
+             !mqtt_pipeline_pause(&l->pipe, MQTT_REFUSAL_PAUSE + mqtt_backoff(mqtt_pipeline_waited(&l->pipe)),
+                                  on_tick))
         give_up(l, reply->failed != NULL ? reply->failed : "out of memory", false);
 }
 
@@ -338,15 +319,13 @@ static struct mqtt_capture_lane *lane_for(struct client *c, uint32_t key)
     if (l != NULL)
         return l;
     l = must_malloc(sizeof *l);
-    if (all->publisher == 0)
-        env_random(c->conn.loop->env, &all->publisher, sizeof all->publisher);
-    *l = (struct mqtt_capture_lane){.next = all->lanes,
+    *l = (struct mqtt_capture_lane){.pipe =
+                                        mqtt_pipeline_of(mqtt_of(c)->account, c->conn.loop, &all->publisher),
+                                    .next = all->lanes,
                                     .client = c,
-                                    .progress_at = c->conn.loop->now,
-                                    .tried_at = c->conn.loop->now,
                                     .key = key,
                                     .numbered = (uint32_t)all->count};
-    if (check_after(l, TICK))
+    if (mqtt_pipeline_pause(&l->pipe, TICK, on_tick))
         return all->lanes = l;
     free(l);
     return NULL;
@@ -366,11 +345,12 @@ static bool begin_capture(struct origin *from, struct message *m, struct mqtt_ac
         return false;
     }
     all->count++;
-    *x = (struct capture){.lane = l, .ack = a, .message = copy, .id = how.id, .number = ++l->numbered};
+    *x = (struct capture){
+        .piped = mqtt_piped_of(copy, ++l->numbered, sizeof *x), .lane = l, .ack = a, .id = how.id};
     if (x->id == 0 && captor.is_clustered)
         x->id = all->publisher + all->count;
-    QUEUE_APPEND(l, x, next);
-    all->bytes += size_of(x);
+    QUEUE_APPEND(&l->pipe, &x->piped, next);
+    all->bytes += x->piped.size;
     mqtt_ack_wait(a);
     begin_trial(a, captor.stream);
     return send_attempt(x,

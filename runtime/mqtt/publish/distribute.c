@@ -151,8 +151,7 @@ static void start_write(const struct mqtt_publisher *s, slice subject, slice hdr
     if (a != NULL)
         mqtt_ack_wait(a);
     if (!mqtt_write(s->session, mqtt_message_new(subject, hdr, p->payload, 0), flags, on_written, w))
-        on_written(w, &(struct mqtt_message){.subject = subject},
-                   &MQTT_FAILURE(s->loop->stopping ? "server shutdown" : "out of memory"));
+        on_written(w, &(struct mqtt_message){.subject = subject}, &MQTT_FAILURE(mqtt_why_unsent(s->loop)));
 }
 
 /* Stores the message as the retained message of its topic. An empty payload removes the retained message. */
@@ -280,7 +279,7 @@ static bool write_copy(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_m
 void mqtt_store_deferred(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy)
 {
     if (!write_copy(a, s, copy, on_stored, a))
-        mqtt_ack_fail(a, &MQTT_FAILURE(s->loop->stopping ? "server shutdown" : "out of memory"));
+        mqtt_ack_fail(a, &MQTT_FAILURE(mqtt_why_unsent(s->loop)));
 }
 
 /* Stores the copy for sessions, and calls `fn` with the outcome. Returns false on allocation failure. */

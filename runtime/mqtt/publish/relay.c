@@ -97,7 +97,7 @@ static void write_waiting(struct mqtt_relay *r)
                        on_written, a)) {
             r->writing++;
         } else {
-            warn(r, r->session->loop->stopping ? "server shutdown" : "out of memory");
+            warn(r, mqtt_why_unsent(r->session->loop));
             end_arrival(a);
         }
     }

@@ -212,8 +212,7 @@ void mqtt_session_request(struct mqtt_session *s, const struct mqtt_request *q, 
             return;
     }
     free(r);
-    finish_request(&wanted,
-                   &(struct mqtt_reply){.failed = s->loop->stopping ? "server shutdown" : "out of memory"});
+    finish_request(&wanted, &(struct mqtt_reply){.failed = mqtt_why_unsent(s->loop)});
 }
 
 /* ---- the record ---- */

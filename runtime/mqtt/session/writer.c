@@ -1,9 +1,8 @@
 /* Stores the messages that a session publishes, in their order and through transient failures.
  *
- * Writes are pipelined. After an error or a missing reply, only the oldest write is repeated. When that has
- * succeeded, the others are sent again. The leader of $MQTT_msgs refuses a message whose predecessor it
- * lacks, and recognizes a repeat (mqtt/queues/publishers.c). A new leader cannot recognize one, so
- * a message of QoS 1 may then be stored twice. Messages of QoS 2 and wills have a message ID.
+ * The writes form a pipeline (core/pipeline.h). The leader of $MQTT_msgs refuses a message whose predecessor
+ * it lacks, and recognizes a repeat (mqtt/queues/publishers.c). A new leader cannot recognize one, so a
+ * message of QoS 1 may then be stored twice. Messages of QoS 2 and wills have a message ID.
  *
  * A late repeat must not follow what the client has since published over another connection. So retries end
  * when another connection takes the session over, and a server that may have missed a takeover reads the
@@ -13,51 +12,38 @@
 #include "mqtt/session/session.h"
 
 #include "base/hash.h"
-#include "base/list.h"
 #include "base/must.h"
 #include "client/urls.h"
 #include "mqtt/core/clock.h"
+#include "mqtt/core/pipeline.h"
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SILENCE                (2 * NS_PER_SECOND)
-#define REPLY_TIMEOUT_PER_BYTE 6000 /* ns */
-#define REFUSAL_PAUSE          (NS_PER_SECOND / 100)
-#define WILL_RETRY_TIMEOUT     (120 * NS_PER_SECOND)
-#define BYTES_MAX              ((size_t)16 << 20)
-#define STALLED_MAX            ((size_t)256 << 10)
+#define WILL_RETRY_TIMEOUT (120 * NS_PER_SECOND)
+#define BYTES_MAX          ((size_t)16 << 20)
+#define STALLED_MAX        ((size_t)256 << 10)
 
 struct write {
-    struct write *next;
+    struct mqtt_piped piped; /* first */
     struct mqtt_writer *writer;
-    /* The request in flight, or NULL if the write has ended or waits for another attempt. */
-    struct mqtt_pending_request *call;
-    struct mqtt_message *message;
     mqtt_written_fn *fn;
     void *ctx;
     uint64_t seq; /* The stream sequence, once the write has ended. 0 then means MQTT_CONFLICT. */
     /* How long the retries may have lasted before a full stream ends them, or 0 until the stream is first
      * found full. */
     int64_t full_until;
-    /* The write's position among the session's ordered writes, by which the stream's leader detects gaps and
-     * repeats. */
-    uint32_t number;
     unsigned flags;
-    bool has_ended, was_refused, is_duplicate;
+    bool was_refused, is_duplicate;
     /* Whether the leader has refused the retained value as late, and whether the record has since shown that
      * this server still owns the session. */
     bool seemed_late, is_current;
 };
 
 struct mqtt_writer {
+    struct mqtt_pipeline pipe; /* first; its `pause` may also be the pending read of the record */
     struct mqtt_session *session;
-    struct write *first, *last;
-    /* The pause before the next attempt, or the pending read of the record. */
-    struct mqtt_pending_request *pause;
     struct net_timer timer; /* Detects a missing reply. */
-    /* When the first write reached the head of the list, and when it was last sent. */
-    int64_t progress_at, tried_at;
-    int64_t asked_at; /* when the record was last requested */
+    int64_t asked_at;       /* when the record was last requested */
     size_t bytes;
     bool stalled; /* a write has failed, so new ones wait */
     /* The session's next step waits until all writes have ended (mqtt_writes_await). */
@@ -68,14 +54,9 @@ static void on_reply(void *ctx, const struct mqtt_reply *r);
 static void on_timer(void *ctx);
 static void retry(void *ctx, const struct mqtt_reply *unused);
 
-static int64_t writer_now(const struct mqtt_writer *w)
+static struct write *first_of(const struct mqtt_writer *w)
 {
-    return w->session->loop->now;
-}
-
-static size_t write_memory_size(const struct write *x)
-{
-    return sizeof *x + x->message->subject.len + mqtt_message_size(x->message);
+    return (struct write *)w->pipe.first;
 }
 
 static int64_t retry_timeout_of(const struct write *x)
@@ -95,12 +76,12 @@ static bool may_be_stale(const struct mqtt_session *s, unsigned flags)
 static bool send_write(struct write *x)
 {
     struct mqtt_session *s = x->writer->session;
-    const struct mqtt_message *m = x->message;
-    const struct queue_order order = {s->account->link.store, s->publisher, x->number,
-                                      x->number == s->confirmed + 1, x->was_refused};
+    const struct mqtt_message *m = x->piped.message;
+    const struct queue_order order = {s->account->link.store, s->publisher, x->piped.number,
+                                      x->piped.number == s->confirmed + 1, x->was_refused};
     uint8_t text[QUEUE_ORDER_TEXT];
     struct mqtt_request q = {
-        .kind = "MS", .subject = m->subject, .hdr = m->hdr, .body = m->payload, .handle = &x->call};
+        .kind = "MS", .subject = m->subject, .hdr = m->hdr, .body = m->payload, .handle = &x->piped.call};
     if ((x->flags & MQTT_WRITE_ORDERED) && order.store != 0)
         q.hash = queue_order_write(&order, text);
     if ((x->flags & MQTT_WRITE_REPLACES) && order.store != 0 && s->seq != 0 && !s->account->host->alone)
@@ -115,9 +96,9 @@ static bool send_write(struct write *x)
 /* Cancels the requests of all writes after the first, so that they are sent again. */
 static void cancel_later_writes(struct mqtt_writer *w)
 {
-    for (struct write *x = w->first->next; x != NULL; x = x->next) {
-        mqtt_cancel(&x->call);
-        x->has_ended &= !(x->flags & MQTT_WRITE_REPLACES);
+    for (struct mqtt_piped *p = w->pipe.first->next; p != NULL; p = p->next) {
+        mqtt_cancel(&p->call);
+        p->has_ended &= !(((struct write *)p)->flags & MQTT_WRITE_REPLACES);
     }
 }
 
@@ -126,18 +107,16 @@ static void cancel_later_writes(struct mqtt_writer *w)
 /* Ends the first write and runs its callback, which may add writes. */
 static void end_first_write(struct mqtt_writer *w, const struct mqtt_js_response *answer)
 {
-    struct write *x = w->first;
-    mqtt_cancel(&x->call);
-    mqtt_cancel(&w->pause);
-    w->first = x->next;
-    w->bytes -= write_memory_size(x);
-    w->progress_at = w->tried_at = writer_now(w);
+    struct write *x = first_of(w);
+    mqtt_pipeline_pop(&w->pipe);
+    mqtt_cancel(&w->pipe.pause);
+    w->bytes -= x->piped.size;
     if (x->flags & MQTT_WRITE_ORDERED)
-        w->session->confirmed = x->number;
+        w->session->confirmed = x->piped.number;
     if (answer->outcome == MQTT_DONE && w->session->account->host->ending)
         w->session->account->host->has_progressed = true;
-    x->fn(x->ctx, x->message, answer);
-    mqtt_message_drop(x->message);
+    x->fn(x->ctx, x->piped.message, answer);
+    mqtt_message_drop(x->piped.message);
     free(x);
 }
 
@@ -147,38 +126,38 @@ static bool resume(struct mqtt_writer *w)
 {
     struct mqtt_session *s = w->session;
     cancel_later_writes(w);
-    w->stalled = may_be_stale(s, w->first->flags);
+    w->stalled = may_be_stale(s, first_of(w)->flags);
     if (w->stalled)
-        return w->pause != NULL || mqtt_pause(s->account, s->loop, REFUSAL_PAUSE, retry, w, &w->pause);
-    for (struct write *x = w->first; x != NULL && !w->stalled; x = x->next)
-        w->stalled = !x->has_ended && !send_write(x);
-    return w->first != NULL && w->first->call != NULL;
+        return w->pipe.pause != NULL || mqtt_pipeline_pause(&w->pipe, MQTT_REFUSAL_PAUSE, retry);
+    for (struct mqtt_piped *p = w->pipe.first; p != NULL && !w->stalled; p = p->next)
+        w->stalled = !p->has_ended && !send_write((struct write *)p);
+    return w->pipe.first != NULL && w->pipe.first->call != NULL;
 }
 
 /* Fails the first write. If that was to be acknowledged or the error is transient, the following writes fail
  * too, up to the next will. */
 static void fail_first(struct mqtt_writer *w, const struct mqtt_js_response *failure)
 {
-    bool spreads = (w->first->flags & MQTT_WRITE_ACKED) || failure->outcome == MQTT_TRANSIENT;
+    bool spreads = (first_of(w)->flags & MQTT_WRITE_ACKED) || failure->outcome == MQTT_TRANSIENT;
     w->stalled = true;
     do
         end_first_write(w, failure);
-    while (spreads && w->first != NULL && !(w->first->flags & MQTT_WRITE_WILL));
+    while (spreads && first_of(w) != NULL && !(first_of(w)->flags & MQTT_WRITE_WILL));
 }
 
 /* Reports the writes that have ended, and goes on with the next. This may free the writer. */
 static void advance(struct mqtt_writer *w)
 {
     struct mqtt_session *s = w->session;
-    for (const struct write *x; (x = w->first) != NULL;) {
-        if (x->has_ended)
+    for (const struct write *x; (x = first_of(w)) != NULL;) {
+        if (x->piped.has_ended)
             end_first_write(w, &(struct mqtt_js_response){.outcome = x->seq > 0 ? MQTT_DONE : MQTT_CONFLICT,
                                                           .seq = x->seq,
                                                           .duplicate = x->is_duplicate});
-        else if (x->call != NULL || resume(w))
+        else if (x->piped.call != NULL || resume(w))
             return;
         else
-            fail_first(w, &MQTT_FAILURE(s->loop->stopping ? "server shutdown" : "out of memory"));
+            fail_first(w, &MQTT_FAILURE(mqtt_why_unsent(s->loop)));
     }
     net_disarm(s->loop, &w->timer);
     s->writer = NULL;
@@ -198,11 +177,11 @@ static void fail_and_advance(struct mqtt_writer *w, const struct mqtt_js_respons
 static void repeat_first(struct mqtt_writer *w)
 {
     w->stalled = true;
-    w->tried_at = writer_now(w);
-    w->first->is_current = w->first->seemed_late;
+    w->pipe.tried_at = w->pipe.loop->now;
+    first_of(w)->is_current = first_of(w)->seemed_late;
     cancel_later_writes(w);
-    if (!send_write(w->first))
-        fail_and_advance(w, &MQTT_FAILURE(w->session->loop->stopping ? "server shutdown" : "out of memory"));
+    if (!send_write(first_of(w)))
+        fail_and_advance(w, &MQTT_FAILURE(mqtt_why_unsent(w->session->loop)));
 }
 
 static void retry_later(struct mqtt_writer *w, const struct mqtt_js_response *failure);
@@ -221,7 +200,7 @@ static void on_record(void *ctx, const struct mqtt_reply *r)
         retry_later(w, &answer);
     } else {
         w->stalled = true;
-        while (w->first != NULL)
+        while (first_of(w) != NULL)
             end_first_write(w, &MQTT_FAILURE("the session was taken over"));
         advance(w);
     }
@@ -236,30 +215,29 @@ static void retry(void *ctx, const struct mqtt_reply *)
     struct mqtt_session *s = w->session;
     char room[MQTT_RECORD_GET];
     struct mqtt_request q = mqtt_record_get(s->account, s->hash, room);
-    q.timeout = SILENCE;
-    q.handle = &w->pause;
-    w->asked_at = writer_now(w);
+    q.timeout = MQTT_SILENCE;
+    q.handle = &w->pipe.pause;
+    w->asked_at = w->pipe.loop->now;
     /* A session without a claim (the relay) has no record to check. */
     if (s->account->host->alone || !s->claimed)
         repeat_first(w);
     else if (!mqtt_send_request(s->account, s->loop, &q, on_record, w))
-        fail_and_advance(w, &MQTT_FAILURE(s->loop->stopping ? "server shutdown" : "out of memory"));
+        fail_and_advance(w, &MQTT_FAILURE(mqtt_why_unsent(s->loop)));
 }
 
 static void retry_later(struct mqtt_writer *w, const struct mqtt_js_response *failure)
 {
     struct mqtt_session *s = w->session;
-    int64_t lasted = writer_now(w) - w->progress_at;
-    bool waits_for_room = (w->first->flags & MQTT_WRITE_WILL) && failure->outcome == MQTT_FULL;
-    int64_t pause = waits_for_room ? NS_PER_SECOND : REFUSAL_PAUSE + mqtt_backoff(lasted);
+    int64_t lasted = mqtt_pipeline_waited(&w->pipe);
+    bool waits_for_room = (first_of(w)->flags & MQTT_WRITE_WILL) && failure->outcome == MQTT_FULL;
+    int64_t pause = waits_for_room ? NS_PER_SECOND : MQTT_REFUSAL_PAUSE + mqtt_backoff(lasted);
     /* Only $MQTT_msgs reports that offline queues are making room. So the write of a staged QoS 2 message
      * waits briefly for room in any case. */
     waits_for_room |=
-        w->first->flags == MQTT_WRITE_ACKED && failure->outcome == MQTT_FULL && lasted < SILENCE;
-    mqtt_cancel(&w->pause);
-    if (s->is_wanted || lasted >= retry_timeout_of(w->first) ||
-        !(waits_for_room || mqtt_is_worth_retrying(s->account, failure, lasted, &w->first->full_until)) ||
-        !mqtt_pause(s->account, s->loop, pause, retry, w, &w->pause))
+        first_of(w)->flags == MQTT_WRITE_ACKED && failure->outcome == MQTT_FULL && lasted < MQTT_SILENCE;
+    if (s->is_wanted || lasted >= retry_timeout_of(first_of(w)) ||
+        !(waits_for_room || mqtt_is_worth_retrying(s->account, failure, lasted, &first_of(w)->full_until)) ||
+        !mqtt_pipeline_pause(&w->pipe, pause, retry))
         fail_and_advance(w, failure);
 }
 
@@ -273,12 +251,12 @@ static void on_reply(void *ctx, const struct mqtt_reply *r)
     x->seq = ok ? answer.seq : 0;
     x->is_duplicate = answer.duplicate;
     x->seemed_late |= !ok && slice_eq_str(answer.error.description, QUEUE_LATE_VALUE);
-    x->has_ended = ok || answer.outcome == MQTT_CONFLICT;
+    x->piped.has_ended = ok || answer.outcome == MQTT_CONFLICT;
     x->was_refused |= !ok && !was_early && r->failed == NULL;
-    w->stalled |= !x->has_ended;
-    if (x == w->first && (x->has_ended || (was_early && w->pause == NULL)))
+    w->stalled |= !x->piped.has_ended;
+    if (x == first_of(w) && (x->piped.has_ended || (was_early && w->pipe.pause == NULL)))
         advance(w);
-    else if (x == w->first)
+    else if (x == first_of(w))
         retry_later(w, &answer);
     free(answer.memory);
 }
@@ -288,14 +266,13 @@ static void on_reply(void *ctx, const struct mqtt_reply *r)
 static bool reply_is_overdue(const struct mqtt_writer *w)
 {
     const struct mqtt_account *a = w->session->account;
-    int64_t most = (a->link.store != 0 && !a->host->alone ? SILENCE : MQTT_SHORT_RETRY_TIMEOUT) +
-                   (int64_t)write_memory_size(w->first) * REPLY_TIMEOUT_PER_BYTE;
-    return writer_now(w) - w->tried_at >= most;
+    return mqtt_pipeline_is_overdue(
+        &w->pipe, a->link.store != 0 && !a->host->alone ? MQTT_SILENCE : MQTT_SHORT_RETRY_TIMEOUT);
 }
 
 static void arm_timer(struct mqtt_writer *w)
 {
-    net_arm(w->session->loop, &w->timer, writer_now(w) + SILENCE / 4, on_timer, w);
+    net_arm(w->session->loop, &w->timer, w->pipe.loop->now + MQTT_SILENCE / 4, on_timer, w);
 }
 
 static void on_timer(void *ctx)
@@ -303,13 +280,13 @@ static void on_timer(void *ctx)
     struct mqtt_writer *w = ctx;
     char text[MQTT_ERROR_MAX], after[CODEC_DURATION_TEXT];
     arm_timer(w);
-    if (mqtt_admission_progress(w->first->call) > w->progress_at)
-        w->progress_at = w->tried_at = mqtt_admission_progress(w->first->call);
-    if (w->pause != NULL ||
-        (!reply_is_overdue(w) && writer_now(w) - w->progress_at < retry_timeout_of(w->first)))
+    if (mqtt_admission_progress(w->pipe.first->call) > w->pipe.progress_at)
+        w->pipe.progress_at = w->pipe.tried_at = mqtt_admission_progress(w->pipe.first->call);
+    if (w->pipe.pause != NULL ||
+        (!reply_is_overdue(w) && mqtt_pipeline_waited(&w->pipe) < retry_timeout_of(first_of(w))))
         return;
     snprintf(text, sizeof text, "no JetStream ack within %s",
-             client_duration(retry_timeout_of(w->first), after));
+             client_duration(retry_timeout_of(first_of(w)), after));
     retry_later(w, &(struct mqtt_js_response){.outcome = MQTT_TRANSIENT,
                                               .has_error = true,
                                               .error = {.description = slice_str(text)}});
@@ -320,9 +297,7 @@ static void on_timer(void *ctx)
 static struct mqtt_writer *new_writer(struct mqtt_session *s)
 {
     struct mqtt_writer *w = must_malloc(sizeof *w);
-    if (s->publisher == 0)
-        env_random(s->loop->env, &s->publisher, sizeof s->publisher);
-    *w = (struct mqtt_writer){.session = s, .progress_at = s->loop->now, .tried_at = s->loop->now};
+    *w = (struct mqtt_writer){.pipe = mqtt_pipeline_of(s->account, s->loop, &s->publisher), .session = s};
     arm_timer(w);
     return w;
 }
@@ -334,8 +309,11 @@ bool mqtt_write(struct mqtt_session *s, struct mqtt_message *m, unsigned flags, 
         return false;
     struct write *x = must_malloc(sizeof *x);
     struct mqtt_writer *w = s->writer != NULL ? s->writer : new_writer(s);
-    *x = (struct write){
-        .writer = w, .message = m, .fn = fn, .ctx = ctx, .number = s->numbered + 1, .flags = flags};
+    *x = (struct write){.piped = mqtt_piped_of(m, s->numbered + 1, sizeof *x),
+                        .writer = w,
+                        .fn = fn,
+                        .ctx = ctx,
+                        .flags = flags};
     w->stalled |= may_be_stale(s, flags);
     if (!w->stalled && !send_write(x)) {
         if (w != s->writer)
@@ -346,16 +324,16 @@ bool mqtt_write(struct mqtt_session *s, struct mqtt_message *m, unsigned flags, 
     }
     s->writer = w;
     s->numbered += (flags & MQTT_WRITE_ORDERED) != 0;
-    w->bytes += write_memory_size(x);
-    QUEUE_APPEND(w, x, next);
-    if (w->first == x && may_be_stale(s, flags) && x->call == NULL)
+    w->bytes += x->piped.size;
+    QUEUE_APPEND(&w->pipe, &x->piped, next);
+    if (first_of(w) == x && may_be_stale(s, flags) && x->piped.call == NULL)
         (void)resume(w); /* If this fails, the timer notices the missing reply. */
     return true;
 }
 
 int64_t mqtt_writes_stall(const struct mqtt_session *s)
 {
-    return s->writer != NULL && s->writer->stalled ? 1 + s->loop->now - s->writer->progress_at : 0;
+    return s->writer != NULL && s->writer->stalled ? 1 + mqtt_pipeline_waited(&s->writer->pipe) : 0;
 }
 
 bool mqtt_writes_are_many(const struct mqtt_session *s)
