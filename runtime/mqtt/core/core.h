@@ -229,8 +229,14 @@ struct mqtt_js_response {
     } config; /* of a stream */
     bool has_config;
     struct codec_json_strings streams, consumers; /* names */
-    void *memory;                                 /* holds the strings; the caller frees it */
+    void *memory;                                 /* holds the strings */
 };
+static inline void mqtt_response_free(const struct mqtt_js_response *a)
+{
+    free(a->memory);
+}
+/* The type of a local response, which is freed at the end of its scope. Parse into it before any return. */
+#define SCOPED_RESPONSE [[gnu::cleanup(mqtt_response_free)]] struct mqtt_js_response
 /* Appends the body of a request for the last message on `subject` to `out`, and returns the contents of
  * `out`. */
 slice mqtt_last_msg_body(slice subject, struct codec_out *out);

@@ -346,7 +346,6 @@ static bool is_from_other_store(const struct mqtt_pending_request *call, const s
 static bool calls_for_retry(struct mqtt_pending_request *call, const struct mqtt_reply *r)
 {
     enum { ERROR_WITHIN = 128 }; /* bytes; only the type of a response comes before its error */
-    struct mqtt_js_response answer;
     int64_t lasted = call->loop->now - call->asked;
     if ((call->traits & PREFERS_LEADER) && call->retry_timeout <= MQTT_SHORT_RETRY_TIMEOUT &&
         mqtt_info_is_leaderless(r->data))
@@ -354,12 +353,12 @@ static bool calls_for_retry(struct mqtt_pending_request *call, const struct mqtt
     if (!is_retried_automatically(call) ||
         memmem(r->data.ptr, slice_first(r->data, ERROR_WITHIN).len, "\"error\"", 7) == NULL)
         return false;
+    SCOPED_RESPONSE answer;
     mqtt_parse_response(r, &answer);
     bool no_stream = answer.error.err_code == MQTT_JS_NO_STREAM;
     bool retries = no_stream ? (call->traits & NEEDS_STREAM) && !call->account->host->alone &&
                                    lasted < MQTT_SHORT_RETRY_TIMEOUT
                              : mqtt_is_worth_retrying(call->account, &answer, lasted, &call->full_until);
-    free(answer.memory);
     if (no_stream && !retries)
         mqtt_account_recheck(call->account);
     return retries;
@@ -370,13 +369,12 @@ static bool calls_for_retry(struct mqtt_pending_request *call, const struct mqtt
  * true. */
 static bool defers_refusal(struct mqtt_pending_request *call, const struct mqtt_reply *r)
 {
-    struct mqtt_js_response answer;
     if (!call->account->store_is_remote || !is_kind(call, "MS") || is_retried_automatically(call) ||
         slice_starts(r->data, SLICE_LIT("{\"stream\"")))
         return false;
+    SCOPED_RESPONSE answer;
     mqtt_parse_response(r, &answer);
     bool is_refusal = answer.outcome == MQTT_FULL || answer.outcome == MQTT_REFUSED;
-    free(answer.memory);
     if (!is_refusal || call->error.len > 0)
         return is_refusal;
     buf_slice(&call->error, r->data);
@@ -495,14 +493,9 @@ struct sub *mqtt_subscribe(struct mqtt_account *a, struct epoch_reader *r, slice
                            struct delivery_service *service)
 {
     struct sub *sub = sub_new(subject, SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)service);
-    if (sub == NULL)
-        return NULL;
-    delivery_set_kind(sub, DELIVERY_SERVICE);
-    delivery_set_created(sub, a->host->clients->env);
-    if (sublist_insert(a->account->sublist, r, sub) == 0)
-        return sub;
-    sub_free(sub);
-    return NULL;
+    if (sub != NULL)
+        delivery_set_created(sub, a->host->clients->env);
+    return mqtt_insert_service(a->account, r, sub, 0);
 }
 
 bool mqtt_requests_open(struct mqtt_account *a, struct epoch_reader *r)

@@ -10,7 +10,7 @@ static enum delivery_verdict ignore(struct delivery_service *, struct delivery *
     return DELIVERY_NO;
 }
 
-static struct sub *insert(struct account *a, struct epoch_reader *r, struct sub *sub, uint8_t flags)
+struct sub *mqtt_insert_service(struct account *a, struct epoch_reader *r, struct sub *sub, uint8_t flags)
 {
     if (sub == NULL)
         return NULL;
@@ -26,7 +26,7 @@ static const struct delivery_service want_service = {.take = ignore};
 
 static struct sub *subscribe(struct account *a, struct epoch_reader *r, slice subject)
 {
-    return insert(
+    return mqtt_insert_service(
         a, r, sub_new(subject, SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)(uintptr_t)&want_service), 0);
 }
 
@@ -92,10 +92,10 @@ void mqtt_wants_expire(struct table *wants, struct account *a, struct epoch_read
 bool mqtt_relay_hook_add(struct mqtt_relay_hook *hook, struct account *a, struct epoch_reader *r)
 {
     hook->service.take = ignore;
-    return insert(a, r,
-                  sub_new(hook->offer != NULL ? SLICE_LIT("$MQTT.msgs.>") : LONE_RELAY, SLICE_EMPTY,
-                          RELAY_SID, (struct sub_target *)hook),
-                  SUB_REMOTE) != NULL;
+    return mqtt_insert_service(a, r,
+                               sub_new(hook->offer != NULL ? SLICE_LIT("$MQTT.msgs.>") : LONE_RELAY,
+                                       SLICE_EMPTY, RELAY_SID, (struct sub_target *)hook),
+                               SUB_REMOTE) != NULL;
 }
 
 bool mqtt_is_relay_hook(const struct sub *sub)

@@ -21,6 +21,10 @@ enum { MQTT_SYNC_PREFIX = sizeof MQTT_SYNC + 8 /* the length of "$MQTT.sync.<nod
 #define MQTT_SYNCED_HEAD "NATS/1.0\r\nNmqtt-Synced:1\r\n"
 #define MQTT_PART_HEAD   "NATS/1.0\r\nNmqtt-Part:"
 
+/* Makes a new subscription that of a struct delivery_service, with these further flags, and inserts it.
+ * Returns it, or frees it and returns NULL if its subject is invalid. `sub` may be NULL. */
+struct sub *mqtt_insert_service(struct account *a, struct epoch_reader *r, struct sub *sub, uint8_t flags);
+
 struct mqtt_want {
     struct table_item item; /* first; its key is the subject */
     struct sub *subs[2];

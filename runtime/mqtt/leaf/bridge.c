@@ -6,6 +6,7 @@
  * leader always has a connection therefore gets each request once. */
 #include "fabric/leaf/leaf_private.h"
 #include "mqtt/delivery/bridge.h"
+#include "mqtt/delivery/edge.h"
 #include "mqtt/leaf/leaf.h"
 #include "store/format/hash.h"
 
@@ -137,15 +138,9 @@ static bool subscribe(struct leaf *f, size_t which, slice subject, slice queue)
     if (f->mqtt.bridge.subs[which] != NULL)
         return true;
     struct sub *sub = sub_new(subject, queue, SLICE_EMPTY, (struct sub_target *)&f->mqtt.bridge.service);
-    if (sub == NULL)
-        return false;
-    delivery_set_kind(sub, DELIVERY_SERVICE);
-    if (sublist_insert(f->principal.account->sublist, &f->link.conn.loop->reader, sub) < 0) {
-        sub_free(sub);
-        return false;
-    }
-    f->mqtt.bridge.subs[which] = sub;
-    return true;
+    f->mqtt.bridge.subs[which] =
+        mqtt_insert_service(f->principal.account, &f->link.conn.loop->reader, sub, 0);
+    return f->mqtt.bridge.subs[which] != NULL;
 }
 
 void leaf_bridge_withdraw(struct leaf *f)

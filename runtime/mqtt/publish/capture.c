@@ -290,7 +290,7 @@ static void on_reply(void *ctx, const struct mqtt_reply *reply)
 {
     struct capture *x = ctx;
     struct mqtt_capture_lane *l = x->lane;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     const bool stored = is_stored(reply, &answer);
     /* A disconnect before the earlier acknowledgements would make the client repeat their messages too. */
     const bool is_final =
@@ -299,7 +299,6 @@ static void on_reply(void *ctx, const struct mqtt_reply *reply)
     x->piped.has_ended |= stored || is_final;
     if (!stored && is_final)
         report_failure(x->ack, &answer);
-    free(answer.memory);
     if (x->piped.has_ended)
         advance(l);
     else if (&x->piped == l->pipe.first &&
@@ -364,10 +363,9 @@ static bool begin_capture(struct origin *from, struct message *m, struct mqtt_ac
 
 static void on_confirmed(void *ctx, const struct mqtt_reply *reply)
 {
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     if (!is_stored(reply, &answer))
         report_failure(ctx, &answer);
-    free(answer.memory);
     end_trial(ctx, false);
     mqtt_ack_settle(ctx);
 }

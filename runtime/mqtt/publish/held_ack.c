@@ -30,11 +30,10 @@ static void pass_on(struct held_ack *h)
 static bool waits_for_copy(const struct mqtt_reply *r)
 {
     enum { WRONG_STREAM = 10060 }; /* how a Go server or 0.6.0 refuses MQTT_ONLY_COPY_LINE */
-    struct mqtt_js_response answer;
     if (slice_starts(r->data, SLICE_LIT("{\"stream\"")))
         return true;
+    SCOPED_RESPONSE answer;
     mqtt_parse_response(r, &answer);
-    free(answer.memory);
     return answer.error.err_code == WRONG_STREAM;
 }
 
@@ -52,10 +51,9 @@ static void on_original(void *ctx, const struct mqtt_reply *r)
 static void on_copy(void *ctx, const struct mqtt_reply *r)
 {
     struct held_ack *h = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     const bool is_over =
         mqtt_parse_response(r, &answer) || (answer.outcome != MQTT_TRANSIENT && answer.outcome != MQTT_FULL);
-    free(answer.memory);
     if (r->failed != NULL || !is_over)
         mqtt_held_ack_free(h);
     else if (h->original == NULL)

@@ -244,7 +244,7 @@ static void write_staged(struct mqtt_ack *a);
 static void on_conflicting_staged(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     bool found = mqtt_parse_response(r, &answer) && mqtt_response_has(&answer, answer.has_message);
     if (answer.outcome == MQTT_ABSENT) {
         write_staged(a);
@@ -255,7 +255,6 @@ static void on_conflicting_staged(void *ctx, const struct mqtt_reply *r)
                    a->id);
         a->staged = answer.message.seq;
     }
-    free(answer.memory);
     mqtt_ack_settle(a);
 }
 
@@ -381,7 +380,7 @@ static void complete_release(struct mqtt_ack *a)
 static void on_deleted(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     mqtt_parse_response(r, &answer);
     if (!mqtt_response_has(&answer, answer.success) && answer.outcome != MQTT_ABSENT)
         mqtt_ack_fail(a, &answer);
@@ -389,7 +388,6 @@ static void on_deleted(void *ctx, const struct mqtt_reply *r)
         write_staged(a);
     else
         complete_release(a);
-    free(answer.memory);
     mqtt_ack_settle(a);
 }
 
@@ -503,11 +501,10 @@ static void end_loading(struct mqtt_ack *a)
 static void on_copy_requested(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     mqtt_parse_response(r, &answer);
     if (r->failed != NULL || answer.outcome == MQTT_TRANSIENT)
         mqtt_ack_fail(a, &answer);
-    free(answer.memory);
     mqtt_ack_settle(a); /* As in on_mark_loaded. NOLINTNEXTLINE(clang-analyzer-unix.Malloc) */
     end_loading(a);
 }
@@ -550,7 +547,7 @@ static bool request_mapped_copy(struct mqtt_ack *a, slice id)
 static void on_mark_loaded(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     char id[MQTT_RECORD_SUBJECT];
     slice unused;
     if (mqtt_parse_response(r, &answer))
@@ -561,7 +558,6 @@ static void on_mark_loaded(void *ctx, const struct mqtt_reply *r)
     const bool waits = a->is_marked &&
                        codec_headers_get_unchecked(answer.message.hdrs, SLICE_LIT(MQTT_UNCOPIED), &unused) &&
                        request_mapped_copy(a, answer.message.data);
-    free(answer.memory);
     mqtt_ack_settle(a); /* The wait for the staged message is still open, so `a` lives on. */
     if (!waits)
         end_loading(a); /* NOLINT(clang-analyzer-unix.Malloc) */

@@ -123,10 +123,9 @@ static bool note_foreign(struct mqtt_relay *r, const struct arrival *a, int64_t 
 static void on_lookup(void *ctx, const struct mqtt_reply *reply)
 {
     struct mqtt_relay *r = ctx;
-    struct mqtt_js_response info;
+    SCOPED_RESPONSE info;
     mqtt_parse_response(reply, &info);
     mqtt_link_learn(r->session->account, &info);
-    free(info.memory);
     r->is_looking_up = false;
     write_waiting(r);
 }

@@ -97,16 +97,15 @@ static bool write_config(const struct layout_check *g, struct codec_out *out)
 static void on_updated(void *ctx, const struct mqtt_reply *r)
 {
     struct layout_check *g = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     mqtt_parse_response(r, &answer);
     end(g, mqtt_response_has(&answer, answer.has_config) ? NULL : &answer.error);
-    free(answer.memory);
 }
 
 static void on_old_message(void *ctx, const struct mqtt_reply *r)
 {
     struct layout_check *g = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     SCOPED_OUT body = {.grow = array_grow_out};
     if (mqtt_parse_response(r, &answer))
         end(g, &(struct mqtt_js_error){.description = SLICE_LIT("old layout: " MQTT_OLD_LAYOUT_REMEDY)});
@@ -116,7 +115,6 @@ static void on_old_message(void *ctx, const struct mqtt_reply *r)
         send_api_request(g, "SU", "$JS.API.STREAM.UPDATE.$MQTT_rmsgs", codec_out_slice(&body), on_updated);
     else
         on_updated(g, &(struct mqtt_reply){.failed = "configuration cannot be read"});
-    free(answer.memory);
 }
 
 /* Returns true if the STREAM.INFO response shows the new layout. Otherwise sets `*config` to a copy of the

@@ -660,10 +660,9 @@ static void end_request(const struct load *load, bool ok, const struct mqtt_js_r
 
 static void on_consumer(void *ctx, const struct mqtt_reply *reply)
 {
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     mqtt_parse_response(reply, &answer);
     end_request(ctx, mqtt_response_has(&answer, answer.has_config), &answer);
-    free(answer.memory);
     free(ctx);
 }
 
@@ -703,7 +702,7 @@ static void on_consumer_names(void *ctx, const struct mqtt_reply *reply)
 {
     struct load *load = ctx;
     const struct mqtt_host *h = load->account->host;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     char prefix[MQTT_NAME], subject[2 * MQTT_NAME] = "";
     snprintf(prefix, sizeof prefix, STREAM "_%s", h->alone ? "" : h->node);
     mqtt_parse_response(reply, &answer);
@@ -712,16 +711,14 @@ static void on_consumer_names(void *ctx, const struct mqtt_reply *reply)
         if (name.len == sizeof STREAM + MQTT_TOKEN && slice_starts(name, slice_str(prefix)))
             snprintf(subject, sizeof subject, "$JS.API.CONSUMER.DELETE." STREAM ".%.*s", LOG_SLICE(name));
     }
-    free(answer.memory);
     if (subject[0] == '\0' || !request_for(load, "CD", subject, "", create_again))
         create_again(load, reply);
 }
 
 static void on_first_attempt(void *ctx, const struct mqtt_reply *reply)
 {
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     mqtt_parse_response(reply, &answer);
-    free(answer.memory);
     if (answer.error.err_code != MQTT_JS_MAX_CONSUMERS ||
         !request_for(ctx, "CN", "$JS.API.CONSUMER.NAMES." STREAM, "", on_consumer_names))
         on_consumer(ctx, reply);
@@ -816,7 +813,7 @@ static bool index_differs_from_stream(struct mqtt_retained *r, const struct mqtt
 static void on_info(void *ctx, const struct mqtt_reply *reply)
 {
     struct mqtt_retained *r = ctx;
-    struct mqtt_js_response info;
+    SCOPED_RESPONSE info;
     bool ok = mqtt_parse_response(reply, &info) && mqtt_response_has(&info, info.has_state);
     int64_t now = env_mono_ns(r->account->host->clients->env);
     pthread_mutex_lock(&r->lock);
@@ -831,7 +828,6 @@ static void on_info(void *ctx, const struct mqtt_reply *reply)
         r->checked = r->checks;
     }
     pthread_mutex_unlock(&r->lock);
-    free(info.memory);
 }
 
 /* Ends the check if the index has passed it. Returns whether the consumer has to be replaced. The lock is

@@ -558,14 +558,7 @@ static struct sub *watch_writes(struct mqtt_sync *y)
 {
     struct sub *sub = sub_new(SLICE_LIT(MQTT_RETAINED_PREFIX ">"), SLICE_EMPTY, SLICE_EMPTY,
                               (struct sub_target *)&y->service);
-    if (sub == NULL)
-        return NULL;
-    delivery_set_kind(sub, DELIVERY_SERVICE);
-    sub->flags |= SUB_REMOTE;
-    if (sublist_insert(y->account->account->sublist, &y->loop->reader, sub) == 0)
-        return sub;
-    sub_free(sub);
-    return NULL;
+    return mqtt_insert_service(y->account->account, &y->loop->reader, sub, SUB_REMOTE);
 }
 
 /* Returns whether this cluster has a hub with other MQTT streams than its own. */

@@ -64,13 +64,12 @@ static void end_import(struct import *i, enum mqtt_outcome outcome)
 /* Returns the outcome of a write, and logs a failure. */
 static enum mqtt_outcome outcome_of(const struct import *i, const struct mqtt_reply *r)
 {
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     char why[MQTT_ERROR_MAX];
     if (!mqtt_parse_response(r, &answer) && answer.outcome != MQTT_CONFLICT)
         log_limited_key(i->peer->sync->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt sync"),
                         "Unable to store a retained message of another domain: %s",
                         mqtt_error_text(&answer.error, why));
-    free(answer.memory);
     return answer.outcome;
 }
 

@@ -106,7 +106,7 @@ struct mqtt_request mqtt_link_ping(const struct mqtt_account *a, char subject[MQ
 static void on_pong(void *ctx, const struct mqtt_reply *reply)
 {
     struct mqtt_account *a = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     bool ok = mqtt_parse_response(reply, &answer) && answer.link != 0;
     if (!ok)
         a->link.in_doubt = true;
@@ -116,17 +116,15 @@ static void on_pong(void *ctx, const struct mqtt_reply *reply)
         a->link.store = (uint32_t)answer.store;
         mqtt_restore_queues(a, &a->host->clients->loops->loops[0], &answer, NULL);
     }
-    free(answer.memory);
 }
 
 static void on_lookup(void *ctx, const struct mqtt_reply *reply)
 {
     struct mqtt_account *a = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     mqtt_parse_response(reply, &answer);
     if (mqtt_link_learn(a, &answer) && !mqtt_link_is_known(a) && a->link.readers > 0)
         mqtt_signal_all(a, MQTT_SIGNAL_LINK, 0);
-    free(answer.memory);
 }
 
 /* Pings the leader that serves the queues, and looks up their address if it is unknown or in doubt. A request

@@ -67,9 +67,8 @@ static void end_queue_check(struct check *c, bool ok)
 
 static void on_deleted(void *ctx, const struct mqtt_reply *reply)
 {
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     bool ok = mqtt_parse_response(reply, &answer) || answer.outcome == MQTT_CONFLICT;
-    free(answer.memory);
     end_queue_check(ctx, ok);
 }
 
@@ -78,14 +77,13 @@ static void on_deleted(void *ctx, const struct mqtt_reply *reply)
 static void on_record_again(void *ctx, const struct mqtt_reply *reply)
 {
     struct check *c = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     struct mqtt_lifecycle lifecycle;
     struct byte_buf body = {0};
     char *id = mqtt_parse_response(reply, &answer) ? mqtt_record_lifecycle(&answer, &lifecycle) : NULL;
     bool ended = id != NULL ? !needs_queue(&lifecycle) || lifecycle.created != c->session
                             : answer.outcome == MQTT_ABSENT;
     free(id);
-    free(answer.memory);
     if (!ended) {
         c->pass->created++;
         end_queue_check(c, !answer.has_error);
@@ -101,11 +99,10 @@ static void on_opened(void *ctx, const struct mqtt_reply *reply)
 {
     struct check *c = ctx;
     struct pass *p = c->pass;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     char room[MQTT_RECORD_GET];
     const struct mqtt_request q = mqtt_record_get(p->account, c->hash, room);
     bool ok = mqtt_parse_response(reply, &answer) || answer.outcome == MQTT_CONFLICT;
-    free(answer.memory);
     if (!answer.did_create)
         end_queue_check(c, ok);
     else if (!mqtt_send_request(p->account, p->loop, &q, on_record_again, c))
@@ -228,7 +225,7 @@ static void restore_queue_of_record(struct pass *p, struct mqtt_js_response *ans
 static void on_record(void *ctx, const struct mqtt_reply *reply)
 {
     struct pass *p = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     p->reading = false;
     if (mqtt_parse_response(reply, &answer) && answer.message.seq > p->scanned) {
         p->scanned = answer.message.seq;
@@ -238,7 +235,6 @@ static void on_record(void *ctx, const struct mqtt_reply *reply)
         p->reads_left = 0;
         p->failed |= answer.outcome != MQTT_ABSENT;
     }
-    free(answer.memory);
     advance_restore_pass(p);
 }
 
@@ -259,9 +255,8 @@ static void end_pass(struct pass *p)
 static void on_reported(void *ctx, const struct mqtt_reply *reply)
 {
     struct pass *p = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     p->failed = !mqtt_parse_response(reply, &answer);
-    free(answer.memory);
     end_pass(p);
 }
 
@@ -291,10 +286,9 @@ static void advance_restore_pass(struct pass *p)
 static void on_stream_info(void *ctx, const struct mqtt_reply *reply)
 {
     struct pass *p = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     p->failed = !mqtt_parse_response(reply, &answer) || !answer.has_state;
     p->reads_left = 2 * answer.state.messages;
-    free(answer.memory);
     advance_restore_pass(p);
 }
 

@@ -182,12 +182,11 @@ struct request {
 
 static void finish_request(const struct request *r, const struct mqtt_reply *reply)
 {
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     mqtt_parse_response(reply, &answer);
     if (!answer.has_error && r->session->client != NULL && r->session->account->host->ending)
         r->session->account->host->has_progressed = true;
     r->fn(r->session, r->ctx, &answer);
-    free(answer.memory);
     mqtt_session_settle(r->session);
 }
 

@@ -229,17 +229,16 @@ static enum delivery_verdict on_remote_record_ack(struct delivery_service *s, st
 {
     struct mqtt_account *a = CONTAINER_OF(s, struct mqtt_account, takeover);
     const struct mqtt_reply reply = {.data = m->data};
-    struct mqtt_js_response answer;
     slice node = slice_first(slice_from(m->subject, sizeof PREFIX - 1), MQTT_HASH);
     slice hash =
         slice_first(slice_from(m->subject, sizeof PREFIX - 1 + node.len + sizeof ".SP." - 1), MQTT_HASH);
     if (slice_eq_str(node, a->host->node) || hash.len < MQTT_HASH)
         return DELIVERY_YES;
+    SCOPED_RESPONSE answer;
     if (mqtt_parse_response(&reply, &answer) && answer.seq > 0 && is_our_domain(a, answer.domain)) {
         mqtt_signal(a, hash, MQTT_SIGNAL_REMOTE_SAVE, answer.seq, NULL);
         a->host->events->record_saved_elsewhere(a->reaper, hash, !mqtt_reply_is_unwatched(m->subject));
     }
-    free(answer.memory);
     return DELIVERY_YES;
 }
 

@@ -189,7 +189,7 @@ static void retry_later(struct mqtt_writer *w, const struct mqtt_js_response *fa
 static void on_record(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_writer *w = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     mqtt_parse_response(r, &answer);
     enum mqtt_outcome ownership = mqtt_session_ownership(w->session, &answer);
     if (ownership == MQTT_DONE) {
@@ -204,7 +204,6 @@ static void on_record(void *ctx, const struct mqtt_reply *r)
             end_first_write(w, &MQTT_FAILURE("the session was taken over"));
         advance(w);
     }
-    free(answer.memory);
 }
 
 /* Repeats the first write. With other servers it first reads the record, to check that this server still owns
@@ -245,7 +244,7 @@ static void on_reply(void *ctx, const struct mqtt_reply *r)
 {
     struct write *x = ctx;
     struct mqtt_writer *w = x->writer;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     bool ok = mqtt_parse_response(r, &answer) && mqtt_response_has(&answer, answer.seq > 0);
     bool was_early = !ok && slice_eq_str(answer.error.description, QUEUE_OUT_OF_ORDER);
     x->seq = ok ? answer.seq : 0;
@@ -258,7 +257,6 @@ static void on_reply(void *ctx, const struct mqtt_reply *r)
         advance(w);
     else if (x == first_of(w))
         retry_later(w, &answer);
-    free(answer.memory);
 }
 
 /* Returns true if the reply to the first write is overdue. A leader that does not track the order of writes

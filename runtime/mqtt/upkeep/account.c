@@ -185,7 +185,7 @@ static void continue_unless(struct mqtt_account *a, const char *error)
 static void on_stream_names(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_account *a = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     char error[MQTT_ERROR_MAX] = "", why[MQTT_ERROR_MAX];
     if (!mqtt_parse_response(r, &answer))
         snprintf(error, sizeof error, "list the streams of account \"%.*s\": %s", LOG_SLICE(a->account->name),
@@ -196,7 +196,6 @@ static void on_stream_names(void *ctx, const struct mqtt_reply *r)
                      "old session streams ($MQTT_sess_*) in account \"%.*s\": " MQTT_OLD_LAYOUT_REMEDY,
                      LOG_SLICE(a->account->name));
     }
-    free(answer.memory);
     continue_unless(a, error[0] != '\0' ? error : NULL);
 }
 
@@ -215,13 +214,12 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_account *a = ctx;
     struct mqtt_building *b = &a->building;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     char error[MQTT_ERROR_MAX] = "", why[MQTT_ERROR_MAX];
     bool ok = mqtt_parse_response(r, &answer) && mqtt_response_has(&answer, answer.has_config);
     int64_t code = answer.error.err_code;
     bool missing = !ok && !b->creating && !b->is_passive && code == MQTT_JS_NO_STREAM;
     if (b->creating && lower_replicas(a, code)) {
-        free(answer.memory);
         request_next_stream(a);
         return;
     }
@@ -243,7 +241,6 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
     }
     if (strcmp(specs[b->at].name, QUEUES_STREAM) == 0)
         mqtt_link_learn(a, &answer);
-    free(answer.memory);
     if (error[0] != '\0') {
         end_building(a, error);
         return;
@@ -268,10 +265,9 @@ static void load_retained(struct mqtt_account *a)
 static void on_pong(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_account *a = ctx;
-    struct mqtt_js_response pong;
+    SCOPED_RESPONSE pong;
     if (!mqtt_parse_response(r, &pong) || !mqtt_restore_queues(a, a->building.loop, &pong, load_retained))
         load_retained(a);
-    free(pong.memory);
 }
 
 /* Restores lost queues before the account is ready, so that they miss no message of the waiting logins.
@@ -288,10 +284,9 @@ static void restore_queues(struct mqtt_account *a)
 static void on_record_of_domain(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_account *a = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     mqtt_parse_response(r, &answer);
     a->may_have_other_names = answer.outcome != MQTT_ABSENT;
-    free(answer.memory);
     restore_queues(a);
 }
 

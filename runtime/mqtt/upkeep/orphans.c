@@ -24,12 +24,11 @@ struct sweep {
 static void on_reply(void *ctx, const struct mqtt_reply *reply)
 {
     struct sweep *s = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     mqtt_parse_response(reply, &answer);
     s->account->sweeping = s->step(s, &answer);
     if (!s->account->sweeping)
         free(s);
-    free(answer.memory);
 }
 
 static bool send_sweep_request(struct sweep *s, struct mqtt_request q,

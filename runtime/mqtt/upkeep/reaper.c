@@ -291,7 +291,7 @@ static void reap(struct watch *w, slice id, enum mqtt_form form, const struct mq
 static void on_record(void *ctx, const struct mqtt_reply *reply)
 {
     struct watch *w = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     struct mqtt_lifecycle lifecycle;
     mqtt_parse_response(reply, &answer);
     char *id = mqtt_record_lifecycle(&answer, &lifecycle);
@@ -309,7 +309,6 @@ static void on_record(void *ctx, const struct mqtt_reply *reply)
             schedule(w, delay);
     }
     free(id);
-    free(answer.memory);
     end_inspection(w);
 }
 
@@ -373,7 +372,7 @@ static void on_scanned(void *ctx, const struct mqtt_reply *reply)
 {
     const struct range range = *(struct range *)ctx;
     struct mqtt_reaper *r = range.reaper;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     free(ctx);
     mqtt_parse_response(reply, &answer);
     uint64_t seq = answer.message.seq;
@@ -387,7 +386,6 @@ static void on_scanned(void *ctx, const struct mqtt_reply *reply)
         scan((struct range){r, seq, middle});
         scan((struct range){r, middle, range.last});
     }
-    free(answer.memory);
     if (r->scanning == 0 && !r->changed)
         request_last_record(r); /* A record that was saved meanwhile has moved beyond the end. */
 }
@@ -410,7 +408,7 @@ static void scan(struct range range)
 static void on_last_record(void *ctx, const struct mqtt_reply *reply)
 {
     struct mqtt_reaper *r = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     r->scanning--;
     if (mqtt_parse_response(reply, &answer) && answer.message.seq > r->scanned) {
         const struct range rest = {r, r->scanned, answer.message.seq - 1};
@@ -420,7 +418,6 @@ static void on_last_record(void *ctx, const struct mqtt_reply *reply)
     }
     if (answer.has_error && answer.outcome != MQTT_ABSENT && !mqtt_stream_is_gone(r->account, &answer))
         r->changed = true;
-    free(answer.memory);
 }
 
 static void request_last_record(struct mqtt_reaper *r)
@@ -470,10 +467,9 @@ static void on_probed(void *ctx, const struct mqtt_reply *reply)
 static void on_store_probed(void *ctx, const struct mqtt_reply *reply)
 {
     struct mqtt_reaper *r = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     if (!mqtt_parse_response(reply, &answer) && answer.outcome != MQTT_ABSENT)
         r->cut_off_at = r->loop->now;
-    free(answer.memory);
 }
 
 static void probe_store(struct mqtt_reaper *r)

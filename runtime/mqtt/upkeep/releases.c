@@ -40,11 +40,10 @@ static void end_sweep(struct sweep *s)
 static void on_reply(void *ctx, const struct mqtt_reply *reply)
 {
     struct sweep *s = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     mqtt_parse_response(reply, &answer);
     if (!s->step(s, &answer))
         end_sweep(s);
-    free(answer.memory);
 }
 
 static bool send_step(struct sweep *s, struct mqtt_request q,

@@ -92,14 +92,13 @@ static void request(struct mqtt_account *a, slice config)
 static void on_updated(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_account *a = ctx;
-    struct mqtt_js_response answer;
+    SCOPED_RESPONSE answer;
     if (!mqtt_parse_response(r, &answer))
         fail(a, &answer.error);
     else if (mqtt_stream_name(++a->raising.stream) != NULL)
         request(a, SLICE_EMPTY);
     else
         a->raising.next_at = 0;
-    free(answer.memory);
 }
 
 static void on_info(void *ctx, const struct mqtt_reply *r)
