@@ -76,8 +76,8 @@ void bucket_add(enum bucket_kind kind)
 void bucket_edit(enum bucket_kind kind)
 {
     slice info = bucket_call(kind, bucket_operand(), "INFO", SLICE_EMPTY);
-    if (stream_update(cli_format("bucket %s", operand(0)), info, with_flags(json_get(info, "config"))).len >
-        0)
+    if (stream_send_update(cli_format("bucket %s", operand(0)), info, with_flags(json_get(info, "config")))
+            .len > 0)
         output_line("Bucket %s was updated", operand(0));
 }
 

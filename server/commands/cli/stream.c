@@ -492,7 +492,7 @@ static void run_edit(void)
     slice info = info_of(name),
           given = metadata_keep_settings(json_get(info, "config"),
                                          config_file_of_stream(json_get(info, "config"))),
-          updated = stream_update(stream_label(name), info, with_name(with_flags(given), name));
+          updated = stream_send_update(stream_label(name), info, with_name(with_flags(given), name));
     print_result(updated.len == 0 && flag_on("json") && !flag_on("dry-run") ? info : updated, "updated");
 }
 

@@ -66,7 +66,7 @@ slice stream_create(slice title, slice config)
     return info;
 }
 
-slice stream_update(slice title, slice info, slice after)
+slice stream_send_update(slice title, slice info, slice after)
 {
     slice before = json_get(info, "config");
     const char *name = cli_str(json_get_text(before, "name"));

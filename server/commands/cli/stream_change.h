@@ -23,7 +23,7 @@ slice stream_unsealed(slice config);
 slice stream_create(slice title, slice config);
 /* Shows the changes from the configuration in `info` to `after`, and makes them. Returns the new info, or an
  * empty slice if there are none or --dry-run is given. */
-slice stream_update(slice title, slice info, slice after);
+slice stream_send_update(slice title, slice info, slice after);
 /* Lowers the duplicate window to the max_age that the flag gives, because a server refuses a longer one. */
 slice stream_fit_window(slice config, const char *flag);
 

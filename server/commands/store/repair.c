@@ -604,7 +604,7 @@ static int repair_all(struct salvage_run *r)
     if (!tool_open(t, tree))
         return TOOL_TROUBLE;
     if (!start_target(r, t->out_dir)) {
-        tree_close(tree);
+        tree_release(tree);
         return TOOL_TROUBLE;
     }
     tool_progress(t, &r->progress, tree_bytes(tree), true);

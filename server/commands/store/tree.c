@@ -132,7 +132,7 @@ bool tree_open(struct tree *t, const struct tree_options *opt, char why[256])
     return t->host.port != NULL && t->host.cache != NULL;
 }
 
-void tree_close(struct tree *t)
+void tree_release(struct tree *t)
 {
     for (size_t i = 0; i < t->count; i++) {
         free(t->streams[i].account);
