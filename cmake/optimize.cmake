@@ -59,7 +59,7 @@ function(midge_optimize_source source path)
     # A core publish runs a thousand times as often as a replicated one, whose code must count as hot too.
     list(APPEND options --param=hot-bb-count-fraction=1000000)
     # A function that no load calls is optimized as usual, but for size where it mostly waits for peers or an object store.
-    if(NOT path MATCHES "^runtime/(raft/|tier/|mqtt/retained/sync|jetstream/(api|group_log|node|raft_groups)/)")
+    if(NOT path MATCHES "^runtime/(raft/|tier/|mqtt/(node/|retained/sync)|jetstream/(api|group_log|node|raft_groups)/)")
         list(APPEND options -fprofile-partial-training)
     endif()
     # Subjects and numbers are short. Unrolled loops and inlined copies of their average length cost more than they save.
