@@ -1,4 +1,4 @@
-/* headers.rl: the lines of a header block (docs/spec/client-protocol.md 7.1). One run reads one line. */
+/* headers.rl: the lines of a header block (docs/spec/client-protocol.md 7.1). One call reads one line. */
 #include "codec/headers_line.h"
 
 %%{

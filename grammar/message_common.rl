@@ -13,7 +13,7 @@
     machine message_common;
     alphtype unsigned char;
 
-    action begin_word   { mark = p; p = codec_line_run(p, pe); }
+    action begin_word   { mark = p; p = codec_line_scan(p, pe); }
     action begin_number { mark = p; number = (size_t)fc - '0'; }
     action next_digit   { number = number * 10 + fc - '0'; }
     action subject      { m->subject = slice_make(mark, (size_t)(p - mark)); }

@@ -1,6 +1,6 @@
 /* raft_msg.rl: the layout of RAFT messages between NATS servers (docs/spec/raft.md, section 3).
  *
- * Every part has a known length, so raft.c hands each part to its machine whole: a field is a run of bytes, and
+ * Every part has a known length, so raft.c hands each part to its machine whole: a field is a string of bytes, and
  * the action at its last byte reads it. Numbers are little endian, ids are 8 bytes. */
 #include <midge/raft.h>
 #include <codec/raft_msg.h>

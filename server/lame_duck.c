@@ -26,7 +26,7 @@ static void tell_clients(struct net_loop *l, void *ctx)
 /* One round of closing: each loop takes its share of the connections to close now. */
 struct close_round {
     _Atomic int64_t left;
-    bool is_overdue; /* The duration is over, so open HTTP requests are cut off. */
+    bool is_overdue; /* The lame duck duration is over, so open HTTP requests are cut off. */
 };
 
 static bool close_one(struct client *c, void *ctx)

@@ -17,7 +17,7 @@ struct lame_duck {
     void *ctx;
     /* private */
     struct net_timer timer;
-    int64_t deadline;  /* the end of the duration */
+    int64_t deadline;  /* the end of the lame duck duration */
     int64_t interval;  /* between two closes, at most */
     int64_t per_close; /* connections closed at once */
     bool started;

@@ -74,7 +74,7 @@ struct account {
     _Atomic int64_t max_payload;
     _Atomic int64_t clients_ever;      /* connections that were ever bound */
     _Atomic uint64_t clients_refused;  /* because of max_connections */
-    _Atomic uint64_t publishes_denied; /* by permissions, apart from requests to $JS.API and $SYS */
+    _Atomic uint64_t publishes_denied; /* refused by permissions, except on $JS.API and $SYS */
     struct rate_buckets rates;
     _Atomic bool system;
     /* A user or an OIDC rule of the account has had grants since the start. */
@@ -86,7 +86,7 @@ struct account {
     uint8_t bytes[]; /* private: name, nkey */
 };
 
-/* One reference is the caller's. `id` also makes it the id of the sublist. */
+/* The caller owns one reference. `id` also becomes the ID of the account's sublist. */
 struct account *account_new(slice name, slice nkey, uint64_t id, uint64_t seed, unsigned slots);
 
 void account_set_limits(struct account *a, const struct account_limits *limits);

@@ -6,7 +6,7 @@
 
 enum { HASH = 8, NAME_ROOM = 32 };
 
-/* The hash is the one that stands for an account in JetStream's reply subjects. */
+/* Writes the hash that stands for the account's name in JetStream's reply subjects. */
 static void hash_name(slice name, char out[HASH])
 {
     static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
@@ -32,8 +32,8 @@ bool account_hashes_has_function(slice subject)
     return false;
 }
 
-/* Returns the account that the token stands for, or NULL if it is none of the functions. Sets *has_arguments
- * otherwise. Letter case and spaces do not count. */
+/* Returns the account that a token such as {{account-hash()}} names, and sets *has_arguments. Returns NULL
+ * for any other token. Letter case and spaces do not count. */
 static const slice *account_of(slice token, const struct hashed_accounts *a, bool *has_arguments)
 {
     char room[NAME_ROOM];
@@ -54,7 +54,7 @@ const char *account_hashes_resolve(slice *subject, const struct hashed_accounts 
     const char *why = NULL;
     if (!account_hashes_has_function(*subject))
         return NULL;
-    /* A hash is shorter than its function. The byte after the result stays NUL. */
+    /* A hash is shorter than the {{...}} token that it replaces, so the result and its NUL fit. */
     uint8_t *room = arena_alloc(arena, subject->len + 1);
     if (room == NULL)
         return "out of memory";

@@ -7,7 +7,7 @@
 #include "account/share.h"
 #include "base/arena.h"
 
-/* The accounts that the three functions stand for. A function whose account is empty is not available. */
+/* The accounts whose hashes replace the three {{...}} functions. An empty name disables its function. */
 struct hashed_accounts {
     slice own, exporter, remote;
 };
@@ -15,7 +15,7 @@ struct hashed_accounts {
 /* Resolves *subject, which may then point into the arena. Returns NULL, or a static text that says why a
  * function is not resolved. Its token then becomes `*`, so that a deny list fails closed. */
 const char *account_hashes_resolve(slice *subject, const struct hashed_accounts *, struct arena *);
-/* Resolves the subjects of an import, and returns the same. */
+/* Resolves the subjects of an import. Returns NULL or an error text, as account_hashes_resolve does. */
 const char *import_resolve_hashes(struct import_config *, slice importer, struct arena *);
 /* Returns whether a token of the subject has the form {{...}} of a function. */
 bool account_hashes_has_function(slice subject);

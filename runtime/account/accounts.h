@@ -56,8 +56,8 @@ struct account_config {
     slice trace_dest;   /* for messages with W3C trace headers; may be empty */
     int trace_sampling; /* percent of them */
     struct jwt *claims; /* operator mode: that describe it; the table takes a reference */
-    /* For OIDC rules and users of the callout without permissions; may be NULL. Its users have them already.
-     */
+    /* The permissions for OIDC rules and auth callout users that have none, or NULL. The configured users
+     * have them already. */
     const struct permissions_config *default_permissions;
 };
 
@@ -65,7 +65,7 @@ struct user_config {
     slice user;                                   /* either this ... */
     slice nkey;                                   /* ... or this */
     slice password;                               /* plain or bcrypt */
-    slice second_password;                        /* also accepted, unless it is empty */
+    slice second_password;                        /* a second valid password, or empty */
     slice account;                                /* a configured one; empty: $G */
     const struct permissions_config *permissions; /* NULL: everything allowed. Equal pointers are shared */
     unsigned connection_types;                    /* ACCOUNT_CONN_*; 0: all */
@@ -101,7 +101,7 @@ struct accounts_config {
      * The table takes a reference. */
     struct trust *trust;
     const struct callout_config *callout;                 /* a service decides who comes in; NULL: none */
-    const struct permissions_config *default_permissions; /* of $G, for users of the callout; may be NULL */
+    const struct permissions_config *default_permissions; /* for callout users in $G; may be NULL */
     const struct oidc_config *oidc;            /* must live while the table is current; NULL: none */
     void (*note)(void *ctx, const char *text); /* told what is left out; may be NULL */
     void *note_ctx;
@@ -197,8 +197,8 @@ struct jwt *accounts_claims(const struct accounts *t, slice account);
 
 /* The configured one, or NULL. */
 const struct callout_config *accounts_callout(const struct accounts *t);
-/* Returns the permissions of a user of that callout whose JWT has none, in an account of the table. The
- * table owns them. NULL allows everything. */
+/* Returns the permissions of a user of the configured auth callout whose JWT has none, in an account of the
+ * table. The table owns them. NULL allows everything. */
 struct permissions *accounts_callout_defaults(const struct accounts *t, const struct account *a);
 /* The configured OIDC issuers, or NULL. They are valid until epoch_leave, if `t` came from accounts_now. */
 const struct oidc_config *accounts_oidc(const struct accounts *t);

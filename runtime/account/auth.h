@@ -112,7 +112,7 @@ struct auth {
      * epoch_leave; NULL: nobody. */
     const struct user *unnamed;
     bool has_secret;    /* The client has proven a password, token or key that it has sent itself. */
-    bool is_second;     /* That password is its user's second one. */
+    bool is_second;     /* The client has logged in with its user's second password. */
     bool sentinel;      /* it came in by the default sentinel's token */
     struct login login; /* operator mode: the caller's, for login_drop */
     char wanted[NKEY_ID_MAX + 1]; /* with AUTH_FETCH */
@@ -143,10 +143,10 @@ struct auth {
     const char *unproven;
     bool work_ok;
     uint8_t kind;
-    char hash[2][AUTH_HASH_MAX]; /* of the first and the second password; either may be empty */
+    char hash[2][AUTH_HASH_MAX]; /* the hashes of the first and the second password; either may be empty */
     char password[AUTH_PASSWORD_MAX + 1];
     size_t password_len;
-    uint8_t *proof; /* one allocation for the next two, until the work has ended */
+    uint8_t *proof; /* holds the next two fields until the signature is verified */
     slice key, sig;
     bool is_leaf;
     uint8_t nonce[AUTH_NONCE_MAX];
@@ -191,7 +191,7 @@ bool auth_password_digest(const struct auth *a, uint8_t digest[AUTH_DIGEST]);
 uint64_t auth_tenant(const struct auth *a);
 /* Returns whether auth_work has found the password right. */
 bool auth_work_passed(const struct auth *a);
-/* Replaces auth_work for a check whose digest has passed before, with that `is_second`. */
+/* Replaces auth_work for credentials that have passed before. `is_second` is the earlier result. */
 void auth_pass_work(struct auth *a, bool is_second);
 
 /* [loop, online] After the work. `t` is the current table. */

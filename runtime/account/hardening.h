@@ -6,7 +6,7 @@
 #include <stdbool.h>
 
 struct hardening {
-    /* Each of these two keys has three values. `true` sets the first field, and `false` the second. */
+    /* Each key has three values: `true` sets the first field, `false` the second, and the default neither. */
     bool check_targets, ignore_targets;
     bool check_reads, ignore_reads;
     bool require_callout_permissions;

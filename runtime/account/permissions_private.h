@@ -14,7 +14,7 @@ struct compiled_rules {
     struct subject_set *deny_data;
     struct subject_set *named; /* the entries of `allow` that begin with "$"; NULL: none */
     bool allows_by_queue;      /* an entry of `allow` names a queue */
-    bool allows_nothing;       /* `allow` is empty */
+    bool allows_nothing;       /* The allow list is present and empty. */
 };
 
 struct permissions {
@@ -24,7 +24,7 @@ struct permissions {
     struct subject_set *replies; /* NULL: none */
     struct codec_out inbox_prefix;
     bool has_grants;
-    bool guards_inboxes;             /* permissions_guard_inbox */
+    bool guards_inboxes;             /* see permissions_guard_inbox */
     struct subject_set *own_inboxes; /* the subscribe entries that name an inbox prefix; NULL: none */
     slice hiding_entry;              /* an entry of subscribe.deny_data without a queue, or empty */
     bool names_shared_inbox;         /* The user may publish or subscribe to all of "_INBOX.>". */

@@ -263,7 +263,7 @@ void principal_begin_login(struct principal *p, struct net_conn *c, struct env *
 
 /* ---- review ---- */
 
-static bool are_alike(const struct permissions *a, const struct permissions *b)
+static bool are_permissions_equal(const struct permissions *a, const struct permissions *b)
 {
     if (a == NULL || b == NULL)
         return a == b;
@@ -289,7 +289,7 @@ static bool callout_holds(const struct principal *p, const struct accounts *t, c
            accounts_allow_algorithms(t, login->user->algorithms) && !lacks_proxy(t, login->claimed) &&
            accounts_find(t, p->account->name) == p->account &&
            (claimed_has_rules(&login->user->user.limits.permissions) ||
-            are_alike(p->perms, accounts_callout_defaults(t, p->account)));
+            are_permissions_equal(p->perms, accounts_callout_defaults(t, p->account)));
 }
 
 /* Returns whether the account of a user JWT still has the claims by which that JWT was judged. A reload may

@@ -19,7 +19,7 @@ struct principal {
     struct account *account;
     struct permissions *perms; /* a reference; NULL: everything is allowed */
     struct permissions_cache *publish_cache;
-    struct reply_memo *reply_memo;      /* delivery/targets.h; one allocation, or NULL */
+    struct reply_memo *reply_memo;      /* caches checks of reply subjects (delivery/targets.h), or NULL */
     struct permissions_replies replies; /* the reply subjects that it may answer or pass on */
     struct principal_login *login;      /* private; NULL: it logged in without a JWT */
     struct rate_gate *rate;             /* NULL: no rate limit applies */
@@ -51,7 +51,7 @@ bool principal_must_check_deliveries(struct account *a, const struct permissions
  * uses up one response. `now` is monotonic. */
 bool principal_may_respond(struct principal *p, struct outbox *o, slice subject, int64_t now, bool count);
 
-/* The same for permissions_forward. The principal must have permissions. */
+/* Calls permissions_forward under the connection's lock. The principal must have permissions. */
 bool principal_may_forward(struct principal *p, struct outbox *o, slice reply, int64_t now, bool count);
 
 /* A delivery may be answered by a progress report and an ack. */
@@ -116,9 +116,9 @@ bool principal_finish_input(struct principal *p, struct net_conn *c);
  * user's. */
 typedef void (*principal_expired_fn)(void *ctx, bool account);
 
-/* Takes over the login, in place of the one before, and calls `expired` on the loop when its time is over. In
- * the last second, the input that a rate limit holds passes on credit. A login without a user JWT or an OIDC
- * rule only ends the one before. */
+/* Replaces the principal's login, takes ownership of the new one, and calls `expired` on the loop when it
+ * expires. In the last second, input that a rate limit has delayed passes at once. A login without a user JWT
+ * or an OIDC rule only ends the previous login. */
 void principal_begin_login(struct principal *p, struct net_conn *c, struct env *env, struct login *login,
                            principal_expired_fn expired, void *ctx);
 void principal_end_login(struct principal *p, struct net_loop *loop);

@@ -1,5 +1,5 @@
-/* The reply subjects that deliveries have opened to a connection: for allow_responses, and to pass them on.
- */
+/* Records the reply subjects that a connection has received, and so may respond to (allow_responses) or
+ * forward. */
 #include "account/permissions_private.h"
 
 #include "base/duration.h"
@@ -107,14 +107,14 @@ static void renew(const struct permissions *p, struct permissions_replies *r, st
 
 /* Returns whether the reply subject is a usual inbox, which a user without allow_responses may name anyway.
  */
-static inline bool is_named_inbox(const struct permissions *p, slice reply)
+static inline bool is_ordinary_inbox(const struct permissions *p, slice reply)
 {
     return !p->responses && p->names_shared_inbox && slice_starts(reply, SLICE_LIT("_INBOX."));
 }
 
 bool permissions_notes_reply(const struct permissions *p, slice reply)
 {
-    if (p == NULL || is_named_inbox(p, reply))
+    if (p == NULL || is_ordinary_inbox(p, reply))
         return false;
     if (p->responses)
         return !permissions_publish_static(p, reply);
@@ -143,11 +143,11 @@ static __attribute__((noinline)) void note(const struct permissions *p, struct p
     r->bytes += reply.len;
 }
 
-/* Most requests end at the first test, which needs no stack frame. */
+/* Most requests return at the first condition, so the rest is in a function of its own. */
 void permissions_note_reply(const struct permissions *p, struct permissions_replies *r, slice reply,
                             int64_t now)
 {
-    if (p != NULL && !is_named_inbox(p, reply))
+    if (p != NULL && !is_ordinary_inbox(p, reply))
         note(p, r, reply, now);
 }
 

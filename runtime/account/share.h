@@ -21,11 +21,11 @@
 #include "base/epoch.h"
 #include <midge/slice.h>
 
-/* The subjects on which the server names the publisher (delivery/stamp.h). */
+/* The subjects on which the server adds a header that names the publisher (delivery/stamp.h). */
 struct stamped_subjects {
     const slice *subjects;
     size_t count;
-    bool ignores_case; /* They come from a JWT's tags, which its tools write in lower case. */
+    bool ignores_case; /* The subjects come from a JWT's tags, which JWT tools write in lower case. */
 };
 
 struct account;
@@ -126,7 +126,7 @@ struct share {
     struct account *account;
     slice name;
     struct account_mappings *mappings; /* NULL: none */
-    struct subject_set *stamped;       /* NULL if the account stamps no subject */
+    struct subject_set *stamped;       /* the subjects that get the publisher's header, or NULL */
     bool stamps_any_case;              /* The set is in lower case, and matches subjects in any case. */
     slice trace_dest;                  /* of messages with W3C trace headers; empty: they are not traced */
     int trace_sampling;                /* percent */
@@ -134,7 +134,7 @@ struct share {
     size_t service_export_count, stream_export_count;
     struct service_import *services;
     size_t service_count;
-    uint64_t import_initials; /* share_may_import */
+    uint64_t import_initials; /* a bit for each first byte of an import; see share_may_import */
     struct share_stream *streams;
     size_t stream_count;
 };

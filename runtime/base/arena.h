@@ -13,7 +13,7 @@
 
 struct arena;
 
-/* limit: bytes of payload, 0 for none. */
+/* `limit` bounds the bytes that the arena hands out; 0 means no limit. */
 struct arena *arena_new(size_t limit);
 void arena_free(struct arena *a); /* NULL is fine */
 

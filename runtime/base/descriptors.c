@@ -237,8 +237,7 @@ static ssize_t lasting_pread(struct disk_file *file, void *buf, size_t len, uint
     return n;
 }
 
-/* Unlike the other calls, this one does not serve a file that has lost its name, which may be another file's
- * now. */
+/* Unlike the other calls, this read fails for a file that has lost its name, which another may have now. */
 static ssize_t lasting_pread_cached(struct disk_file *file, void *buf, size_t len, uint64_t at)
 {
     struct lasting_file *f = file_of(file);
@@ -537,7 +536,7 @@ void descriptors_free(struct disk *disk)
         return;
     assert(d->held == 0);
     kept_free(d);
-    shared_sync_in(disk, NULL);
+    shared_sync_set_directory(disk, NULL);
     pthread_mutex_destroy(&d->shared.running);
     pthread_cond_destroy(&d->synced);
     pthread_mutex_destroy(&d->names);

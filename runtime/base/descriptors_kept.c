@@ -193,18 +193,18 @@ bool kept_has_error(struct budgeted_disk *d, const char *path)
 }
 
 /* Returns true if a shared sync has succeeded since the file's last write. */
-static bool precedes_shared_sync(const struct lasting_file *f)
+static bool is_covered_by_shared_sync(const struct lasting_file *f)
 {
     const struct shared_sync *s = &f->disk->shared;
     return s->passed != 0 && f->written <= s->writes && !s->has_failed;
 }
 
-/* Offers the fsyncs of all kept descriptors to a shared sync, unless one has passed the oldest already. The
- * caller holds the lock, which is released meanwhile. */
-static void share_syncs(struct budgeted_disk *d)
+/* Tries to replace the fsyncs of all kept descriptors by one sync of the file system, unless such a sync has
+ * covered the oldest already. The caller holds the lock, which is released meanwhile. */
+static void try_shared_sync(struct budgeted_disk *d)
 {
     const size_t count = d->kept_count;
-    if (count < SHARED_SYNC_MIN || precedes_shared_sync(oldest(d)))
+    if (count < SHARED_SYNC_MIN || is_covered_by_shared_sync(oldest(d)))
         return;
     pthread_mutex_unlock(&d->lock);
     shared_sync_run(&d->base, count);
@@ -217,7 +217,7 @@ static void sync_oldest(struct budgeted_disk *d)
 {
     struct lasting_file *f = oldest(d);
     struct disk_file *kept = take_kept(f);
-    struct file_system *synced = precedes_shared_sync(f) ? d->shared.file_system : NULL;
+    struct file_system *synced = is_covered_by_shared_sync(f) ? d->shared.file_system : NULL;
     uint64_t writes = synced != NULL ? f->written : d->writes;
     f->syncs++;
     pthread_mutex_unlock(&d->lock);
@@ -262,10 +262,10 @@ bool kept_make_room(struct budgeted_disk *d, size_t most)
     pthread_mutex_lock(&d->lock);
     bool syncs = d->kept_count > most;
     if (syncs)
-        share_syncs(d);
+        try_shared_sync(d);
     size_t count = d->kept_count / 4 < d->syncs_at_once ? d->kept_count / 4 : d->syncs_at_once;
-    if (count > 0 && precedes_shared_sync(oldest(d)))
-        count = 1; /* A close alone needs no threads. */
+    if (count > 0 && is_covered_by_shared_sync(oldest(d)))
+        count = 1; /* Closing without an fsync is quick, so one thread does it. */
     pthread_mutex_unlock(&d->lock);
     if (syncs)
         parallel_run(sync_one, d, count);
@@ -284,7 +284,7 @@ bool kept_sync_if_due(struct budgeted_disk *d)
     pthread_mutex_lock(&d->lock);
     bool syncs = d->wake != NULL && is_sync_due(d);
     if (syncs)
-        share_syncs(d);
+        try_shared_sync(d);
     if (syncs && d->kept_count > 0)
         sync_oldest(d);
     pthread_mutex_unlock(&d->lock);

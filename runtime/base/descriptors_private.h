@@ -20,10 +20,10 @@ struct ring {
 
 struct shared_sync {
     file_system_open_fn open;
-    struct file_system *file_system; /* NULL if nothing is shared. */
-    pthread_mutex_t running;         /* It is held during a sync, and taken before the disk's `lock`. */
+    struct file_system *file_system; /* NULL unless syncs of the whole file system are enabled. */
+    pthread_mutex_t running;         /* Held during a file system sync, and taken before the disk's `lock`. */
     _Atomic uint64_t begun, passed;  /* The numbers of the last sync, and of the last that has succeeded. */
-    _Atomic uint64_t writes;         /* The disk's `writes` when the latter began. */
+    _Atomic uint64_t writes;         /* The disk's `writes` when the last successful sync began. */
     atomic_bool has_failed;          /* A sync of any kind has failed. */
 };
 

@@ -384,7 +384,7 @@ static bool posix_is_link(struct disk *, const char *path)
     return lstat(path, &st) == 0 && S_ISLNK(st.st_mode);
 }
 
-/* Passes the entries of one getdents64 to `fn`. Returns false if that wants no more. */
+/* Passes the entries of one getdents64 to `fn`. Returns false if `fn` stops the listing. */
 static bool visit_entries(int dir, const char *entries, size_t len, disk_list_fn fn, void *ctx)
 {
     struct directory_entry e;
@@ -398,8 +398,8 @@ static bool visit_entries(int dir, const char *entries, size_t len, disk_list_fn
     return true;
 }
 
-/* fdopendir would add three system calls to these four, and a start or a stop lists several directories for
- * each stream. */
+/* This takes four system calls, and fdopendir would add three. That matters because a start or a stop lists
+ * several directories for each stream. */
 static int posix_list(struct disk *, const char *path, disk_list_fn fn, void *ctx)
 {
     enum { ENTRIES_SIZE = 32 * 1024 };

@@ -18,11 +18,11 @@
 
 struct posix_file_system {
     struct file_system base;
-    int fd; /* The kernel reports to syncfs the errors since this directory was opened. */
+    int fd; /* A directory in the file system. syncfs reports the errors since it was opened. */
     dev_t device;
 };
 
-static const struct posix_file_system *posix_of(const struct file_system *f)
+static const struct posix_file_system *as_posix_file_system(const struct file_system *f)
 {
     return (const struct posix_file_system *)f;
 }
@@ -49,7 +49,8 @@ static int sync_all(struct file_system *f, size_t fsyncs)
     if (dirty_kib() / KIB_PER_FSYNC > fsyncs)
         return -EAGAIN;
     struct statvfs after;
-    if (syncfs(posix_of(f)->fd) != 0 || fsync(posix_of(f)->fd) != 0 || fstatvfs(posix_of(f)->fd, &after) != 0)
+    if (syncfs(as_posix_file_system(f)->fd) != 0 || fsync(as_posix_file_system(f)->fd) != 0 ||
+        fstatvfs(as_posix_file_system(f)->fd, &after) != 0)
         return -errno;
     /* Btrfs turns read-only when a transaction aborts. Both calls then write nothing, and succeed. */
     return after.f_flag & ST_RDONLY ? -EROFS : 0;
@@ -59,18 +60,18 @@ static bool has_path(struct file_system *f, const char *path)
 {
     blocking_call("stat");
     struct stat st;
-    return stat(path, &st) == 0 && st.st_dev == posix_of(f)->device;
+    return stat(path, &st) == 0 && st.st_dev == as_posix_file_system(f)->device;
 }
 
 static bool has_file(struct file_system *f, struct disk_file *file)
 {
     struct stat st;
-    return fstat(disk_posix_descriptor(file), &st) == 0 && st.st_dev == posix_of(f)->device;
+    return fstat(disk_posix_descriptor(file), &st) == 0 && st.st_dev == as_posix_file_system(f)->device;
 }
 
 static void close_file_system(struct file_system *f)
 {
-    close(posix_of(f)->fd);
+    close(as_posix_file_system(f)->fd);
     free(f);
 }
 

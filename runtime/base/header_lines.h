@@ -21,7 +21,7 @@ static inline slice header_lines_next(slice *rest)
 
 /* Returns whether a line of the block follows a bare LF. Streams and guards take such a line for a part of
  * the value before it, so no copy may turn it into a header of its own. */
-static inline bool header_lines_is_hidden(slice block, slice line)
+static inline bool header_line_follows_bare_lf(slice block, slice line)
 {
     return line.ptr > block.ptr && (line.ptr - block.ptr < 2 || line.ptr[-2] != '\r');
 }

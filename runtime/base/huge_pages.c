@@ -13,7 +13,7 @@ void *huge_pages_map(size_t size)
     if (before > 0)
         munmap(p, before);
     munmap(p + before + len, HUGE_PAGE - before);
-    (void)madvise(p + before, len, MADV_HUGEPAGE); /* Small pages work too. */
+    (void)madvise(p + before, len, MADV_HUGEPAGE); /* If this fails, small pages work too. */
     return p + before;
 }
 

@@ -27,7 +27,7 @@ struct limited {
 struct log_impl {
     struct log pub;
     struct env *env;
-    struct log_impl *next_subscriber; /* Is guarded by subscribers_lock. */
+    struct log_impl *next_subscriber; /* subscribers_lock guards this link. */
     pthread_mutex_t lock;             /* all below */
     struct log_sink *sink;            /* NULL after the queue has taken it over */
     struct log_queue *queue;
@@ -150,7 +150,7 @@ static bool fn_write(struct log_sink *s, const struct log_line *line)
 
 /* ---- the line of a failed allocation ---- */
 
-/* The failure ends every server of the process, so this list is global. */
+/* A failed allocation ends every server of the process, so the list of logs to notify is global. */
 static pthread_mutex_t subscribers_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct log_impl *subscribers;
 

@@ -25,7 +25,7 @@ struct item {
 struct log_queue {
     pthread_t thread;
     struct log_sink *sink; /* Used only by the queue's thread. */
-    struct item *reserve;  /* Is kept for log_queue_last_line. */
+    struct item *reserve;  /* A preallocated item for log_queue_last_line. */
     pthread_mutex_t lock;  /* guards all below, and never covers I/O */
     pthread_cond_t queued, drained;
     struct item *first, *last; /* `first` stays in the list while it is being written */
@@ -107,7 +107,7 @@ static void *writer_thread_main(void *ctx)
 
 /* ---- callers ---- */
 
-/* Only a line may be lost on allocation failure, and gives NULL. */
+/* Returns NULL if an item for a line cannot be allocated. For other kinds that failure ends the process. */
 static struct item *item_new(enum item_kind kind, const struct log_line *line)
 {
     struct item *item = kind == ITEM_LINE ? calloc(1, size_for(line)) : must_calloc(1, size_for(line));

@@ -11,17 +11,17 @@
 
 /* Each value is the percentage of the ceiling from which that kind of work is refused. */
 enum memory_use {
-    /* Further replies beside those that are being built. All that the process holds counts. */
+    /* One more API reply, while others are being built. All memory of the process counts. */
     MEMORY_FOR_WORK = 85,
     /* Streams, consumers, waiting pulls, stored MQTT filters and message IDs. They get more than the messages
      * of memory streams, so that a new consumer can drain a full stream. Backlogs do not count, because they
      * can be shed. */
     MEMORY_FOR_OBJECT = 88,
-    /* A large reply that has been built, and would now wait for its thread. All counts. */
+    /* A large reply that has been built, and would now wait for its thread. All memory counts. */
     MEMORY_FOR_REPLY = 90,
     /* Connections and subscriptions. Backlogs do not count. */
     MEMORY_FOR_CLIENT = 93,
-    /* More for a backlog. All counts. It only acts if the watch (net/memory_watch.h) comes too late. */
+    /* The growth of a backlog. All memory counts. It acts only if net/memory_watch.h reacts too late. */
     MEMORY_FOR_BACKLOG = 95,
 };
 
@@ -29,8 +29,8 @@ enum memory_use {
  * still take later. */
 bool memory_admits(struct memory_budget *, enum memory_use, int64_t bytes, int64_t promised);
 
-/* Returns whether the server may take a connection beside `open` others. A few cannot be the cause of a
- * shortage, and an operator needs one. */
+/* Returns whether the server may take a connection beside `open` others. The first few are always allowed, so
+ * that an operator can connect. */
 static inline bool memory_admits_connection(struct memory_budget *b, int64_t open)
 {
     enum { CONNECTION_BYTES = 16 << 10, FEW_CONNECTIONS = 32 };

@@ -115,8 +115,8 @@ static inline int64_t memory_budget_window(const struct memory_budget *b, int64_
     int64_t most = b == NULL ? usual : b->limit >> (p == MEMORY_AMPLE ? 5 : p < MEMORY_EXHAUSTED ? 8 : 11);
     return most < usual ? most : usual;
 }
-/* Returns the bytes that the queues of all streams share. Near the limit that is too little to count as the
- * cause, so that slowed publishers are never refused. */
+/* Returns the bytes that the queues of all streams share. Near the limit this is less than the backlog from
+ * which publishes are refused, so that slowed publishers are never refused. */
 static inline int64_t memory_budget_queue_room(const struct memory_budget *b)
 {
     int p = atomic_load_explicit(&b->soft_pressure, memory_order_relaxed);

@@ -40,7 +40,7 @@ static void write_to_stderr(const char *line)
 void must_fail(size_t size)
 {
     if (atomic_exchange(&failing, true)) {
-        /* The first thread writes the line, and ends the process. */
+        /* Another thread has failed first. That thread writes the line and ends the process. */
         (void)poll(NULL, 0, OTHER_THREAD_WAIT_MS);
         abort();
     }
@@ -66,7 +66,7 @@ void must_set_reserve(void (*use)(bool on))
     use(true);
 }
 
-/* Returns the block of the second attempt, or ends the process if that is NULL. */
+/* Ends the use of the memory reserve. Returns `block`, or ends the process if it is NULL. */
 [[gnu::cold]] static void *close_reserve(void *block, size_t size)
 {
     if (block == NULL)
@@ -75,7 +75,7 @@ void must_set_reserve(void (*use)(bool on))
     return block;
 }
 
-/* Returns the result of the allocation from the calling function. */
+/* Tries the allocation, and again with the reserve, and makes the calling function return the block. */
 #define RETURN_BLOCK(allocation, size)              \
     do {                                            \
         void *first = (allocation);                 \

@@ -10,7 +10,7 @@
 static size_t most_threads(void)
 {
     struct rlimit space = {RLIM_INFINITY, 0}, data = space;
-    (void)getrlimit(RLIMIT_AS, &space); /* A failure leaves no limit. */
+    (void)getrlimit(RLIMIT_AS, &space); /* If getrlimit fails, no limit applies. */
     (void)getrlimit(RLIMIT_DATA, &data);
     const rlim_t most = (space.rlim_cur < data.rlim_cur ? space.rlim_cur : data.rlim_cur) / LIMIT_PER_THREAD;
     return most < PARALLEL_MAX ? (size_t)most : PARALLEL_MAX;

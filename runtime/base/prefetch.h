@@ -2,7 +2,7 @@
 #ifndef BASE_PREFETCH_H
 #define BASE_PREFETCH_H
 
-/* Any address is allowed, NULL too. */
+/* Hints that the memory will be read soon. Any address is allowed, NULL too. */
 static inline void prefetch(const void *address)
 {
     __builtin_prefetch(address);

@@ -1,8 +1,9 @@
 /* s2.h: S2 and Snappy, the compression of routes, leaf nodes, store blocks, backups and system replies.
  *
- * A block is the length of what it holds and a run of literals and copies. A stream is a run of chunks, each
- * one type byte, three length bytes and a body; data chunks hold a checksum and up to 1 MiB (4 MiB accepted)
- * of data, packed or plain. Source: spec/fabric.md 2.5, spec/storage.md 6 (public formats of Snappy and S2).
+ * A block is the length of what it holds and a list of literals and copies. A stream is a list of chunks,
+ * each one type byte, three length bytes and a body; data chunks hold a checksum and up to 1 MiB (4 MiB
+ * accepted) of data, packed or plain. Source: spec/fabric.md 2.5, spec/storage.md 6 (public formats of Snappy
+ * and S2).
  *
  * Decoding takes everything that the Go server and any Snappy encoder emit. Encoding is one fast pass over a
  * hash table; its output is read by Go's decoder at any of its levels.

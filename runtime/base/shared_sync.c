@@ -10,7 +10,7 @@ void shared_sync_with(struct disk *disk, file_system_open_fn open)
         d->shared.open = open;
 }
 
-void shared_sync_in(struct disk *disk, const char *dir)
+void shared_sync_set_directory(struct disk *disk, const char *dir)
 {
     struct budgeted_disk *d = budgeted_disk_of(disk);
     if (d == NULL)

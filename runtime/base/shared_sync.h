@@ -21,7 +21,7 @@ enum { SHARED_SYNC_MIN = 256 };
 void shared_sync_with(struct disk *, file_system_open_fn);
 /* Shares the syncs of that directory's file system from now on, or none if `dir` is NULL. No other thread may
  * be syncing a file of the disk. */
-void shared_sync_in(struct disk *, const char *dir);
+void shared_sync_set_directory(struct disk *, const char *dir);
 
 /* Returns the ticket of all writes so far. It is never 0. */
 uint64_t shared_sync_ticket(struct disk *);
@@ -29,7 +29,7 @@ uint64_t shared_sync_ticket(struct disk *);
 void shared_sync_run(struct disk *, size_t fsyncs);
 /* Returns true if a shared sync has begun after the ticket was taken, and has succeeded. */
 bool shared_sync_has_passed(struct disk *, uint64_t ticket);
-/* Returns true if that is so, and the file or directory therefore needs no fsync. It costs a stat. */
+/* Returns true if a shared sync since the ticket covers the path, at the cost of a stat. */
 bool shared_sync_covers(struct disk *, uint64_t ticket, const char *path);
 
 #endif

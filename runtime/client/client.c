@@ -436,7 +436,7 @@ void client_started(struct client *c)
     if (own != NULL && own->auth_timeout > 0)
         timeout = own->auth_timeout;
     c->stage = STAGE_OPEN;
-    if (!c->auth_required) /* It may publish without a CONNECT. */
+    if (!c->auth_required) /* The client may publish without a CONNECT. */
         client_set_rate(c, NULL);
     if (c->auth_required)
         net_arm(c->conn.loop, &c->auth_timer, c->conn.loop->now + timeout, client_auth_timeout, c);

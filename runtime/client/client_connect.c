@@ -121,7 +121,7 @@ void client_login(struct client *c, const struct codec_connect *said)
     keep_credentials(c, *said);
     c->connected = true;
     apply_options(c);
-    if (c->kind != CLIENT_HTTP) /* Its label names the account, which the login has yet to find. */
+    if (c->kind != CLIENT_HTTP) /* An HTTP client's label needs its account, and so the login. */
         client_extend_label(c);
     client_authenticate(c, true);
 }

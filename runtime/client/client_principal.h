@@ -44,8 +44,8 @@ bool client_may_publish(struct client *c, slice subject);
 /* Returns whether the client may use the subjects that the message names (delivery/targets.h). If not, it
  * reports a violation. */
 bool client_may_use_targets(struct client *c, const struct message *m);
-/* Returns whether that check needs a verdict on the reply subject that a peer has yet to send
- * (delivery/peer_streams.h). Asks the peer, and reports nothing. Call it again until it returns false. */
+/* Returns whether client_may_use_targets must wait for a peer's verdict on the reply subject
+ * (delivery/peer_streams.h). Requests that verdict, and reports nothing. Poll it until it is false. */
 bool client_awaits_peers(struct client *c, slice subject, slice reply);
 
 /* Like client_may_publish, but uses up no response: for a check ahead of the publish. */
@@ -76,13 +76,13 @@ bool client_is_kept_from_inbox(const struct client *c, slice pattern, slice subj
 static inline bool client_hides_stored(const struct client *c)
 {
     return c->principal.denies_reading &&
-           targets_check_reads(&client_settings(c->host)->hardening, &c->principal);
+           targets_reads_are_checked(&client_settings(c->host)->hardening, &c->principal);
 }
 
 /* [its loop, or any loop under the outbox lock] Returns whether the deny list covers the stored message in
  * the reply to a get. If so, counts it as withheld. */
-enum get_reply client_judge_get(struct client *c, const struct delivery *d, slice queue,
-                                const struct message *m);
+enum get_reply client_check_get_reply(struct client *c, const struct delivery *d, slice queue,
+                                      const struct message *m);
 
 /* [its loop, or any loop under the outbox lock] Returns whether the message is a consumer's delivery or the
  * reply to a get, and the deny list withholds the stored message. If so, counts it. Every receiver that acts
@@ -91,8 +91,8 @@ bool client_withholds_stored(struct client *c, const struct delivery *d, slice q
                              const struct message *m);
 
 /* [any loop] Implements delivery_ops.survey for NATS and MQTT clients. A denial counts as withheld. */
-void client_survey(struct delivery *d, const struct origin *from, struct account *a, const struct sub *sub,
-                   slice subject, struct survey *s);
+void client_survey_receiver(struct delivery *d, const struct origin *from, struct account *a,
+                            const struct sub *sub, slice subject, struct survey *s);
 
 /* [its loop, or any loop under the outbox lock] Returns whether the permissions admit a part of a
  * subscription (permissions_subscribe_part). */

@@ -79,7 +79,7 @@ static inline bool client_checks_each_publish(const struct client *c)
     return c->principal.rate != NULL || c->retired_at != 0;
 }
 size_t client_bytes(struct net_conn *conn, slice in);
-/* Pauses the connection if its last message has asked for that. For protocols that publish one at a time. */
+/* Pauses the connection if a receiver of its last message is congested. */
 void client_apply_backpressure(struct client *c);
 void client_sunk(struct net_conn *conn);
 void client_events_free(struct client *c);
@@ -110,7 +110,7 @@ enum client_info_kind {
 void client_send_info(struct client *c, enum client_info_kind kind);
 
 /* client_connect.c: what it says of itself */
-/* Copies them into a block of their own, in place of the ones before. */
+/* Copies the CONNECT options into an allocation of their own, and replaces the client's previous options. */
 void client_keep_options(struct client *c, const struct codec_connect *o);
 void client_connect(struct client *c, slice json);
 /* client_auth.c: who is it */
@@ -123,7 +123,7 @@ void client_unbind(struct client *c);
 void client_identity(struct client *c, char text[AUTH_NOTE_MAX]);
 void client_settings_changed(struct client *c);
 bool client_bind(struct client *c, struct account *account, struct permissions *perms);
-/* Applies the rate limits of its account and user (principal_set_rate). */
+/* Applies the rate limits of the client's account and user (principal_set_rate). */
 void client_set_rate(struct client *c, const struct principal_user *user);
 
 /* client_callout.c */
@@ -225,7 +225,7 @@ void client_trace_delivery(struct client *to, const struct sub *sub, const struc
 
 /* Returns whether the client has a plain subscription that covers the subject. */
 bool client_subscribes_to(struct client *c, slice subject);
-/* Sends a message to that subscription, or else with the sid 0, and to no other subscriber of the subject. */
+/* Sends a message to this client alone: to its subscription that covers the subject, or with the sid 0. */
 void client_reply_directly(struct client *c, slice subject, slice data);
 
 #endif

@@ -91,7 +91,7 @@ struct client {
     struct codec_client parser;
     struct sid_map subs;
     struct pending_pub *pending;
-    struct waiting_publish *waiting_publish; /* client_pub.c; NULL: none */
+    struct waiting_publish *waiting_publish; /* waits for a peer's verdict, or NULL */
     struct client_options *options;          /* what CONNECT said; NULL before the first one */
     struct origin origin;                    /* The client as the origin of the messages that it publishes. */
     struct origin_client who;                /* Gives the delivery code the client's details on request. */
@@ -136,8 +136,8 @@ struct client {
     void *own; /* The state that the protocol in `speech` keeps for this client. */
     /* The cookies of a WebSocket handshake, until CONNECT has used them, or NULL. */
     struct client_cookies *cookies;
-    char *stamp;              /* The value that names its user (delivery/stamp.h), or NULL. */
-    const char *needs_secret; /* that of its websocket_request, or NULL */
+    char *stamp; /* The value of the header that names the client's user (delivery/stamp.h), or NULL. */
+    const char *needs_secret; /* copied from the client's websocket_request, or NULL */
     /* The list `expired` has subscriptions that the client's loop must remove. */
     _Atomic bool attention;
     bool verbose, pedantic, headers, no_responders;
@@ -237,8 +237,8 @@ bool client_admit(struct client *c, struct message *m);
 /* Returns whether the client may publish the message on its mapped subject, with what its headers ask for. If
  * not, it reports a violation. The reply subject is not checked. */
 bool client_may_publish_message(struct client *c, const struct message *m);
-/* Counts and publishes a message that has passed that check, and returns the number of its receivers. It may
- * pause the connection for a slow one. */
+/* Counts and publishes a message that has passed client_may_publish_message, and returns the number of its
+ * receivers. A slow receiver may pause the connection. */
 uint32_t client_publish_message(struct client *c, const struct message *m);
 /* Logs the rule behind a violation, unless it is the same as last time. That takes a line of its own, because
  * programs match the Go server's line. */

@@ -76,7 +76,7 @@ static __attribute__((noinline)) void send_no_responders(struct client *c, slice
 
 /* ---- checks ---- */
 
-/* Returns whether the subject is one that tools try without knowing whether they may. */
+/* Returns whether tools publish on this subject without knowing whether their user may. */
 static bool is_probe(slice subject)
 {
     return slice_starts(subject, SLICE_LIT("$SYS.")) || api_guard_is_call(subject);
@@ -283,7 +283,7 @@ static __attribute__((noinline)) void answer_refusal(struct client *c, const str
                                                      slice reply)
 {
     uint8_t room[TARGETS_ANSWER_MAX];
-    struct message answer = targets_put_answer(check, room);
+    struct message answer = targets_put_api_error(check, room);
     struct delivery *d = client_delivery(c);
     answer.subject = reply;
     if (c->speech != NULL || d->trace != NULL || (answer.hdr.len > 0 && !c->headers))
@@ -295,8 +295,8 @@ static __attribute__((noinline)) void answer_refusal(struct client *c, const str
     }
 }
 
-/* Unless it is NULL, the check may set *must_wait instead of refusing the message, which has `waited` so far.
- */
+/* Checks the message's targets (delivery/targets.h). If `must_wait` is not NULL, the check may set it instead
+ * of refusing. `waited` is how long the message has waited so far. */
 static bool may_use_targets(struct client *c, const struct message *m, struct targets_referral *referral,
                             bool *must_wait, int64_t waited)
 {
@@ -320,7 +320,7 @@ static bool may_use_targets(struct client *c, const struct message *m, struct ta
         return false;
     }
     if (!check.is_not_found) {
-        /* Clients find the request by the subject, so the target and the rule follow it. */
+        /* Clients find the request by the subject in this error, so the target and the rule come after it. */
         char all[CLIENT_QUOTE_MAX + TARGETS_REFUSAL_MAX + sizeof " ()"];
         snprintf(all, sizeof all, "%s (%.*s)%s", client_quote(m->subject, q), (int)check.target_len,
                  check.refusal, check.refusal + check.target_len);
@@ -346,12 +346,12 @@ bool client_awaits_peers(struct client *c, slice subject, slice reply)
                                   .can_wait = true};
     if (c->principal.perms == NULL || subject.len == 0 || reply.len == 0)
         return false;
-    /* The check of the publish itself reports a refusal. */
+    /* The result is ignored here, because the later check of the publish reports a refusal. */
     (void)targets_allowed(&check, &(struct message){.subject = subject, .reply = reply});
     return check.must_wait;
 }
 
-/* Returns whether the reply subject needs no check beyond this one. */
+/* Returns whether the reply subject is an ordinary one, which needs no full check of targets. */
 static inline bool has_plain_reply(const struct client *c, const struct share *share, slice subject,
                                    const struct codec_client_pub *pub, slice payload)
 {
@@ -362,14 +362,14 @@ static inline bool has_plain_reply(const struct client *c, const struct share *s
                      !targets_asks_for_next(slice_from(payload, pub->hdr_size));
 }
 
-static inline bool may_be_call(const struct client *c, const struct share *share, slice subject)
+static inline bool may_be_api_request(const struct client *c, const struct share *share, slice subject)
 {
     return subject.len > 0 && targets_may_be_call(client_delivery(c), &c->principal, share, subject);
 }
 
 /* Returns whether the reply subject is the inbox of a user who may receive nothing. Its library names one all
  * the same, so the message passes without it. */
-static bool has_useless_inbox(const struct client *c, slice reply)
+static bool has_unreadable_inbox(const struct client *c, slice reply)
 {
     const struct permissions *p = c->principal.perms;
     const struct hardening *h = &client_settings(c->host)->hardening;
@@ -430,7 +430,7 @@ bool client_may_publish_message(struct client *c, const struct message *m)
     return (is_free(c, m->subject) || may_publish(c, m->subject)) && may_use_targets(c, m, NULL, NULL, 0);
 }
 
-static inline uint32_t give_unstamped(struct client *c, struct message *m)
+static inline uint32_t publish_without_stamp(struct client *c, struct message *m)
 {
     if (delivery_screens(client_delivery(c), m->subject))
         return give_screened(c, m);
@@ -441,8 +441,8 @@ static __attribute__((noinline)) uint32_t give_stamped(struct client *c, const s
                                                        struct message *m)
 {
     struct stamped room;
-    struct message *stamped = stamp_published(share, m, c->stamp, &room);
-    const uint32_t takers = stamped != NULL ? give_unstamped(c, stamped) : 0;
+    struct message *stamped = stamp_client_message(share, m, c->stamp, &room);
+    const uint32_t takers = stamped != NULL ? publish_without_stamp(c, stamped) : 0;
     stamp_release(&room);
     if (stamped == NULL) {
         client_log(c, LOG_ERR, "out of memory");
@@ -451,9 +451,9 @@ static __attribute__((noinline)) uint32_t give_stamped(struct client *c, const s
     return takers;
 }
 
-static inline uint32_t give_matched(struct client *c, const struct share *share, struct message *m)
+static inline uint32_t publish_to_matches(struct client *c, const struct share *share, struct message *m)
 {
-    return stamp_is_on(share) ? give_stamped(c, share, m) : give_unstamped(c, m);
+    return stamp_is_on(share) ? give_stamped(c, share, m) : publish_without_stamp(c, m);
 }
 
 uint32_t client_publish_message(struct client *c, const struct message *m)
@@ -466,7 +466,7 @@ uint32_t client_publish_message(struct client *c, const struct message *m)
         return 0;
     struct message sized = *m;
     message_sizes(&sized, &sizes);
-    const uint32_t takers = give_matched(c, share, &sized);
+    const uint32_t takers = publish_to_matches(c, share, &sized);
     client_apply_backpressure(c);
     return takers;
 }
@@ -482,7 +482,7 @@ static __attribute__((noinline)) uint32_t give(struct client *c, const struct co
                         .hdr_text = pub->hdr_text,
                         .size_text = pub->size_text,
                         .body = body};
-    return give_matched(c, account_share(c->principal.account), &m);
+    return publish_to_matches(c, account_share(c->principal.account), &m);
 }
 
 static inline __attribute__((always_inline)) void
@@ -502,15 +502,15 @@ publish_admitted(struct client *c, const struct share *share, const struct codec
 /* ---- a publish that waits for a peer's verdict (delivery/peer_streams.h) ---- */
 
 #define WAIT_POLL_NS (NS_PER_SECOND / 1000)
-/* Verdicts come within two seconds, unless they are evicted or the subscribers keep changing. */
+/* The longest wait. A verdict takes two seconds at most, unless it is evicted or the subscribers change. */
 #define WAIT_MAX_NS (4 * NS_PER_SECOND)
 
-/* The connection is parked meanwhile, so its later messages keep their order. */
+/* A publish that waits for a peer's verdict. Its connection is parked, which keeps the order of messages. */
 struct waiting_publish {
     struct net_timer timer;
     int64_t since;
     struct codec_client_pub pub;
-    slice subject; /* after the account's mappings */
+    slice subject; /* the subject after the account's mappings */
     uint8_t bytes[];
 };
 
@@ -575,7 +575,7 @@ static __attribute__((noinline)) bool publish_with_targets(struct client *c, con
     bool must_wait = false;
     struct targets_referral referral;
     targets_referral_init(&referral);
-    if (has_useless_inbox(c, pub.reply))
+    if (has_unreadable_inbox(c, pub.reply))
         pub.reply = SLICE_EMPTY;
     if (pub.reply.len > 0 && is_forbidden_reply(c, pub.reply)) {
         refuse_reply(c, subject, pub.reply);
@@ -606,7 +606,7 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
         (pub->reply.len > 0 && !has_plain_reply(c, share, subject, pub, payload)) ||
         (c->principal.perms != NULL &&
          ((pub->hdr_size > 0 && targets_are_in_headers(slice_first(payload, pub->hdr_size))) ||
-          may_be_call(c, share, subject)));
+          may_be_api_request(c, share, subject)));
     if (!has_targets)
         publish_admitted(c, share, pub, subject, payload, body);
     else if (!publish_with_targets(c, share, *pub, subject, payload, body, 0))
@@ -628,7 +628,7 @@ static inline __attribute__((always_inline)) bool is_allowed_in_run(struct clien
     return is_free(c, subject) ||
            (!is_reserved(c, subject) &&
             permissions_publish(c->principal.perms, &c->principal.publish_cache, subject) &&
-            (c->principal.perms == NULL || !may_be_call(c, share, subject)));
+            (c->principal.perms == NULL || !may_be_api_request(c, share, subject)));
 }
 
 static bool has_plain_headers(const struct client *c, const struct codec_client_pub *pub)
@@ -658,7 +658,7 @@ static enum mapping_kind mapping_of(const struct share *share, slice subject)
                                                     : account_mappings_kind(share->mappings, subject);
 }
 
-/* Returns how many of the first `n` messages neither get a stamp nor bring one. */
+/* Returns how many of the first `n` messages neither need nor contain the header that names the publisher. */
 static __attribute__((noinline)) size_t count_unstamped(const struct share *share,
                                                         const struct codec_client_event *events, size_t n,
                                                         slice mapped)

@@ -72,8 +72,9 @@ static bool is_withdrawn_delivery(const struct client *to, const struct message 
            grants_withhold_delivery(to->principal.perms, m->subject, m->reply);
 }
 
-/* Reports a message that passes only because hardening.check_reads is false. */
-static void rehearse(const struct client *c, const char *what, slice subject, slice key, const char *rule)
+/* Logs and counts a message that passes only because hardening.check_reads is false. */
+static void report_unenforced_denial(const struct client *c, const char *what, slice subject, slice key,
+                                     const char *rule)
 {
     /* The outbox lock guards the CONNECT, but not the JWT of the login. The label names a JWT's user. */
     const struct codec_connect *said = client_said(c);
@@ -81,17 +82,18 @@ static void rehearse(const struct client *c, const char *what, slice subject, sl
     char quoted[CLIENT_QUOTE_MAX], refusal[CLIENT_QUOTE_MAX + 2 * PERMISSIONS_RULE_TEXT];
     snprintf(refusal, sizeof refusal, "%s %s: hardening.check_reads: %s", what, client_quote(subject, quoted),
              rule);
-    rehearsal_report(c->host->delivery, &(struct rehearsal_finding){c->principal.account, c->principal.perms,
-                                                                    user, c->label, refusal, key, rule});
+    rehearsal_log_violation(c->host->delivery,
+                            &(struct rehearsal_finding){c->principal.account, c->principal.perms, user,
+                                                        c->label, refusal, key, rule});
 }
 
 bool client_is_kept_from_inbox(const struct client *c, slice pattern, slice subject)
 {
     if (!permissions_guard_inbox(c->principal.perms, subject) || permissions_is_one_inbox(pattern))
         return false;
-    if (targets_check_reads(&client_settings(c->host)->hardening, &c->principal))
+    if (targets_reads_are_checked(&client_settings(c->host)->hardening, &c->principal))
         return true;
-    rehearse(c, "inboxes for the subscription", pattern, pattern, PERMISSIONS_INBOX_RULE);
+    report_unenforced_denial(c, "inboxes for the subscription", pattern, pattern, PERMISSIONS_INBOX_RULE);
     return false;
 }
 
@@ -111,7 +113,7 @@ bool client_may_receive(struct client *c, const struct delivery *d, struct accou
     return false;
 }
 
-static bool hides_shown(const struct client *to, slice shown, slice queue)
+static bool denies_stored_subject(const struct client *to, slice shown, slice queue)
 {
     return shown.len > 0 &&
            (client_hides_stored(to) ? permissions_hides_stored(to->principal.perms, shown, queue)
@@ -126,7 +128,7 @@ static bool is_denied_by_permissions(const struct client *to, const struct sub *
     const struct permissions *p = to->principal.perms;
     return !permissions_receive(p, m->subject, sub_queue(sub)) ||
            client_is_kept_from_inbox(to, sub_subject(sub), m->subject) ||
-           hides_shown(to, m->shown, sub_queue(sub)) ||
+           denies_stored_subject(to, m->shown, sub_queue(sub)) ||
            permissions_hides_mqtt(p, m->subject, sub_queue(sub)) || is_withdrawn_delivery(to, m);
 }
 
@@ -183,13 +185,13 @@ static struct account *account_of_message(const struct client *c, const struct d
     return c->kind == CLIENT_HTTP ? c->principal.account : d->account;
 }
 
-enum get_reply client_judge_get(struct client *c, const struct delivery *d, slice queue,
-                                const struct message *m)
+enum get_reply client_check_get_reply(struct client *c, const struct delivery *d, slice queue,
+                                      const struct message *m)
 {
     char text[CLIENT_QUOTE_MAX], rule[PERMISSIONS_RULE_TEXT];
     struct codec_out subject = codec_out_on(text, sizeof text);
     const struct permissions *p = c->principal.perms;
-    const enum get_reply kind = get_reply_judge(p, m, queue, &subject);
+    const enum get_reply kind = get_reply_check(p, m, queue, &subject);
     if (client_hides_stored(c)) {
         if (kind != GET_REPLY_ALLOWED)
             client_withhold(c, d, account_of_message(c, d), codec_out_slice(&subject), queue);
@@ -197,8 +199,8 @@ enum get_reply client_judge_get(struct client *c, const struct delivery *d, slic
     }
     const slice stored = m->shown.len > 0 ? m->shown : codec_out_slice(&subject);
     if (kind != GET_REPLY_ALLOWED || (m->shown.len > 0 && permissions_hides_stored(p, m->shown, queue)))
-        rehearse(c, "the stored message", stored, SLICE_EMPTY,
-                 permissions_rule(p, false, stored, queue, rule));
+        report_unenforced_denial(c, "the stored message", stored, SLICE_EMPTY,
+                                 permissions_rule(p, false, stored, queue, rule));
     return GET_REPLY_ALLOWED;
 }
 
@@ -206,8 +208,8 @@ bool client_withholds_stored(struct client *c, const struct delivery *d, slice q
 {
     if (!c->principal.denies_reading)
         return false;
-    if (!client_hides_stored(c) || !hides_shown(c, m->shown, queue))
-        return client_judge_get(c, d, queue, m) != GET_REPLY_ALLOWED;
+    if (!client_hides_stored(c) || !denies_stored_subject(c, m->shown, queue))
+        return client_check_get_reply(c, d, queue, m) != GET_REPLY_ALLOWED;
     client_withhold(c, d, account_of_message(c, d), m->shown, queue);
     return true;
 }
@@ -217,7 +219,7 @@ bool client_withholds_stored(struct client *c, const struct delivery *d, slice q
 static __attribute__((noinline)) bool replace_denied_get(struct delivery *d, struct client *to,
                                                          struct sub *sub, const struct message *m)
 {
-    const enum get_reply kind = client_judge_get(to, d, sub_queue(sub), m);
+    const enum get_reply kind = client_check_get_reply(to, d, sub_queue(sub), m);
     if (kind == GET_REPLY_ALLOWED || kind == GET_REPLY_DENIED_IN_BATCH)
         return kind != GET_REPLY_ALLOWED;
     struct message_sizes sizes;
@@ -236,7 +238,7 @@ static __attribute__((noinline)) size_t count_allowed(const struct client *to, c
     for (size_t i = 0; i < run.count; i++) {
         const struct message m = message_of_run(run, i);
         struct codec_out no_room = codec_out_on(NULL, 0);
-        if (get_reply_judge(to->principal.perms, &m, sub_queue(sub), &no_room) != GET_REPLY_ALLOWED)
+        if (get_reply_check(to->principal.perms, &m, sub_queue(sub), &no_room) != GET_REPLY_ALLOWED)
             return i;
     }
     return run.count;
@@ -285,7 +287,7 @@ static enum delivery_verdict client_take(struct delivery *d, struct origin *from
     if (verdict == DELIVERY_NOT_NOW || (o->stalls && verdict == DELIVERY_YES))
         note_stall(from, o);
     if (verdict != DELIVERY_YES) {
-        d->denied_shown |= needs_check(to, sub, m) && hides_shown(to, m->shown, sub_queue(sub));
+        d->denied_shown |= needs_check(to, sub, m) && denies_stored_subject(to, m->shown, sub_queue(sub));
         outbox_unlock(o);
         return verdict;
     }
@@ -350,7 +352,7 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
     return taken;
 }
 
-/* The members of a queue group mostly have the same list, which is then added once. */
+/* Appends the client's deny entries. A list that the members of a queue group share is added once. */
 static void add_deny_entries(const struct client *to, const struct sub *sub, struct codec_out *entries)
 {
     const size_t before = entries->len;
@@ -361,8 +363,8 @@ static void add_deny_entries(const struct client *to, const struct sub *sub, str
         entries->len = before;
 }
 
-void client_survey(struct delivery *d, const struct origin *, struct account *a, const struct sub *sub,
-                   slice subject, struct survey *s)
+void client_survey_receiver(struct delivery *d, const struct origin *, struct account *a,
+                            const struct sub *sub, slice subject, struct survey *s)
 {
     struct client *to = (struct client *)sub->target;
     outbox_lock(&to->conn.out);
@@ -371,7 +373,7 @@ void client_survey(struct delivery *d, const struct origin *, struct account *a,
         !(is_checked && is_denied_by_permissions(to, sub, &(struct message){.subject = subject}))) {
         if (hides && s->stored.len == 0)
             add_deny_entries(to, sub, &s->entries);
-        if (hides && hides_shown(to, s->stored, sub_queue(sub))) {
+        if (hides && denies_stored_subject(to, s->stored, sub_queue(sub))) {
             client_withhold(to, d, a, s->stored, sub_queue(sub));
             s->denies = true;
         } else {
@@ -382,7 +384,7 @@ void client_survey(struct delivery *d, const struct origin *, struct account *a,
 }
 
 const struct delivery_ops client_delivery_ops = {
-    .take = client_take, .take_run = take_run, .survey = client_survey};
+    .take = client_take, .take_run = take_run, .survey = client_survey_receiver};
 
 /* ---- traced messages ---- */
 

@@ -242,7 +242,7 @@ size_t client_sniff(struct client *c, slice in)
 /* Reserve a place; false when the server is full: INFO is out, then the error. */
 static bool reserve_place(struct client *c)
 {
-    /* The estimate of a connection's size, and the number that cannot be the cause of a shortage. */
+    /* The estimated size of a connection, and how many connections are allowed even when memory is short. */
     enum { CONNECTION_BYTES = 16 << 10, FEW_CONNECTIONS = 32 };
     struct client_host *h = c->host;
     bool fits = memory_budget_admits_client(h->env->memory, CONNECTION_BYTES) ||

@@ -33,7 +33,7 @@ enum client_kind {
     CLIENT_WEBSOCKET,
     CLIENT_MQTT,
     CLIENT_MQTT_WEBSOCKET,
-    CLIENT_HTTP, /* It sends POSTs to the WebSocket port. */
+    CLIENT_HTTP, /* The client sends POST requests to the WebSocket port. */
 };
 
 /* What the websocket or mqtt block has in place of what the server says for all. */
@@ -58,7 +58,7 @@ struct client_settings {
     int64_t max_payload;    /* bytes; -1: no limit */
     size_t max_pending;     /* bytes */
     uint32_t max_control_line;
-    uint32_t max_connect_line; /* the same before the login */
+    uint32_t max_connect_line; /* the limit of a control line before the login */
     uint32_t max_subs;         /* a connection; 0: no limit */
     uint32_t max_sub_tokens;   /* 0: no limit */
     int64_t ping_interval;     /* ns */
@@ -74,7 +74,7 @@ struct client_settings {
     uint32_t max_traced_msg_len; /* 0: no limit */
 
     bool proxy_protocol;                     /* a load balancer may say who the client is */
-    struct codec_json_strings proxy_senders; /* the networks of those; none: private ones */
+    struct codec_json_strings proxy_senders; /* who may send PROXY headers; empty: private networks */
     struct hardening hardening;
     enum client_tls_mode tls_mode;
     struct net_tls_context *tls;
@@ -172,10 +172,10 @@ struct client_host {
     /* How often a link of each kind has been a slow consumer, and how many were closed as stale. */
     _Atomic uint64_t slow_links[PEER_KINDS], stale_links[PEER_KINDS];
     const uint8_t *seed, *xseed;                      /* of the server's own keys: Ed25519 and X25519 */
-    _Atomic(struct server_key *) keys[NKEY_ALGS + 1]; /* server_keys.h */
-    /* See login_record_add_secret. The first is this server's own, and 0 is none. */
+    _Atomic(struct server_key *) keys[NKEY_ALGS + 1]; /* see server_keys.h */
+    /* The keys for password digests (login_record_add_secret). The first is this server's; 0 is none. */
     _Atomic uint64_t login_secrets[LOGIN_SECRETS_MAX];
-    atomic_uint peer_secrets;          /* how many were ever added for other servers */
+    atomic_uint peer_secrets;          /* how many secrets of other servers were ever added */
     _Atomic int callouts;              /* logins that the auth callout service is asked about */
     _Atomic uint64_t callout_timeouts; /* since the last reply of that service */
     _Atomic int reload_checks;         /* password hashes under way because of a reload */

@@ -49,7 +49,7 @@ struct login_lane {
 struct login_verified {
     uint8_t digest[AUTH_DIGEST];
     int64_t until;
-    bool is_second; /* auth.is_second */
+    bool is_second; /* The login has used the user's second password. */
 };
 
 /* All members are private. */

@@ -31,7 +31,7 @@ struct record {
     bool has_jwt, has_presented;
     bool anonymous;    /* the server required no login */
     slice callout;     /* the issuer of the configured auth callout */
-    bool defaults;     /* That callout gave no permissions, so the account's default permissions apply. */
+    bool defaults;     /* The auth callout gave no permissions, so the account's defaults apply. */
     uint64_t oidc;     /* the fingerprint of the rule that admitted an OIDC token */
     slice nkey;        /* The public nkey, if the client logged in as an nkey user of the configuration. */
     uint64_t password; /* a keyed digest of the configured name, and password or token */
@@ -40,8 +40,8 @@ struct record {
     uint64_t key;
     uint64_t hashed; /* a digest of the name and the bcrypt hash, which any server with that hash can match */
     uint64_t site;   /* a digest of the site's name; 0: it has none */
-    /* The writer keeps its keys where it can. Release 0.6.0 lacks the member: its key for a plaintext
-     * password ended with the process. */
+    /* The server that wrote the record keeps its digest keys across restarts. Release 0.6.0 omits this
+     * member, because its key for a plaintext password ended with the process. */
     bool lasting;
 };
 
@@ -127,7 +127,7 @@ static struct credentials credentials_of(struct client_host *h, const struct use
 
 void login_record_add_secret(struct client_host *h, slice id, bool is_own)
 {
-    /* The ID has only 47 random bits, so each guess at it is made expensive. */
+    /* A volume ID has only 47 random bits, so the derivation of a secret makes each guess expensive. */
     enum { ROUNDS = 4096 };
     uint8_t state[crypto_hash_sha256_BYTES];
     uint64_t secret = 0;
@@ -145,11 +145,11 @@ enum {
     /* The server's name, for a bcrypt hash. The salt is secret enough, but may differ between servers. */
     KEY_OF_NAME,
     KEY_OF_PROCESS,    /* a secret of this process, for a plaintext password on a server without a store */
-    KEY_OF_OWN_VOLUME, /* login_secrets[0]; the other members' follow */
+    KEY_OF_OWN_VOLUME, /* login_secrets[0]; higher values are other members' secrets */
     KEYS = KEY_OF_OWN_VOLUME + LOGIN_SECRETS_MAX
 };
 
-static uint64_t volume_secret(struct client_host *h, unsigned key)
+static uint64_t secret_of_volume(struct client_host *h, unsigned key)
 {
     return key < KEY_OF_OWN_VOLUME ? 0 : atomic_load(&h->login_secrets[key - KEY_OF_OWN_VOLUME]);
 }
@@ -158,7 +158,7 @@ static uint64_t volume_secret(struct client_host *h, unsigned key)
 static bool digest_password(struct client_host *h, struct credentials c, unsigned key, struct record *r)
 {
     char secret[sizeof(uint64_t) * 2 + 1];
-    snprintf(secret, sizeof secret, "%016" PRIx64, volume_secret(h, key));
+    snprintf(secret, sizeof secret, "%016" PRIx64, secret_of_volume(h, key));
     const slice parts[] = {key == KEY_OF_NAME      ? client_settings(h)->info.server_name
                            : key == KEY_OF_PROCESS ? slice_make(h->seed, CODEC_NKEY_KEY)
                                                    : slice_str(secret),
@@ -168,11 +168,11 @@ static bool digest_password(struct client_host *h, struct credentials c, unsigne
            (key != KEY_OF_NAME || digest(parts + 1, 2, &r->hashed));
 }
 
-static unsigned key_for(struct client_host *h, slice password)
+static unsigned digest_key_for(struct client_host *h, slice password)
 {
     if (accounts_is_bcrypt(password))
         return KEY_OF_NAME;
-    return volume_secret(h, KEY_OF_OWN_VOLUME) != 0 ? KEY_OF_OWN_VOLUME : KEY_OF_PROCESS;
+    return secret_of_volume(h, KEY_OF_OWN_VOLUME) != 0 ? KEY_OF_OWN_VOLUME : KEY_OF_PROCESS;
 }
 
 /* Returns whether MQTT clients need credentials, or get a `no_auth_user` of the configuration. */
@@ -228,7 +228,7 @@ static bool describe_configured(const struct client *c, struct record *r, bool *
     *configured = u != NULL;
     r->lasting = credentials.secret.len > 0;
     return credentials.secret.len == 0 ||
-           digest_password(c->host, credentials, key_for(c->host, credentials.secret), r);
+           digest_password(c->host, credentials, digest_key_for(c->host, credentials.secret), r);
 }
 
 bool login_record_write(const struct client *c, bool is_leaf, struct codec_out *out, bool *configured)
@@ -334,7 +334,7 @@ static const char *check_one_password(struct login_record_check *c, struct crede
 {
     for (unsigned key = 0; r->key != 0 && key < KEYS; key++) {
         struct record now;
-        if (key >= KEY_OF_OWN_VOLUME && volume_secret(c->host, key) == 0)
+        if (key >= KEY_OF_OWN_VOLUME && secret_of_volume(c->host, key) == 0)
             continue;
         if (!digest_password(c->host, credentials, key, &now))
             return no_memory;
@@ -347,8 +347,8 @@ static const char *check_one_password(struct login_record_check *c, struct crede
     return NULL;
 }
 
-/* The password of the login may now be either of the user's. One that matches decides. Otherwise one that
- * this server cannot check may still be the login's. */
+/* The recorded password may now be the user's first or second one. A match with either decides. Without a
+ * match, a password that this server cannot check may still be the right one. */
 static const char *check_password(struct login_record_check *c, const struct user *u, const struct record *r)
 {
     const bool was_incomplete = c->incomplete, has_second = u != NULL && u->second_password.len > 0;
@@ -419,7 +419,7 @@ static const char *check_login(struct login_record_check *c, const struct record
     return check_password(c, NULL, r);
 }
 
-/* The record borrows from the text and the room. */
+/* Parses a login record. The result points into `text` and `room`. */
 static bool read_record(slice text, uint8_t room[CLIENT_INFO_ROOM], struct record *r)
 {
     struct codec_arena arena = codec_arena_on(room, CLIENT_INFO_ROOM);

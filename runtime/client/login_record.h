@@ -18,8 +18,8 @@
  * Returns false on allocation failure. */
 bool login_record_write(const struct client *c, bool is_leaf, struct codec_out *out, bool *configured);
 
-/* Stores digests of who the client has proven to be, and of its subscribe lists. The first is 0 for a client
- * without a name. Returns false on allocation failure. */
+/* Writes two digests: one of the client's verified identity, which is 0 for a client without a name, and one
+ * of its subscribe lists. Returns false on allocation failure. */
 bool login_record_digests(const struct client *c, uint64_t *user, uint64_t *reader);
 
 struct login_record_check {

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <stdlib.h>
 
-enum { X25519_AT = NKEY_ALGS }; /* The other keys have the place of their algorithm in client_host.keys. */
+enum { X25519_AT = NKEY_ALGS }; /* its index in client_host.keys; other keys use their algorithm */
 
 static void free_key(struct server_key *k)
 {
@@ -40,7 +40,7 @@ static const struct server_key *key_at(struct client_host *h, size_t at, enum nk
     if (k != NULL || (k = make_key(h, alg, is_curve)) == NULL)
         return k;
     if (!atomic_compare_exchange_strong(&h->keys[at], &first, k)) {
-        free_key(k); /* Another loop was faster. */
+        free_key(k); /* Another loop has stored its key first. */
         return first;
     }
     if (!is_curve && alg != NKEY_CLASSICAL && h->key_made != NULL)

@@ -9,7 +9,7 @@
 
 struct server_key {
     struct nkey_seed seed;
-    slice public, id; /* in the rooms below */
+    slice public, id; /* These point into the buffers below. */
     char public_room[NKEY_TEXT_MAX], id_room[NKEY_ID_MAX];
 };
 

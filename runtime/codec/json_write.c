@@ -120,9 +120,9 @@ static void put_string(struct codec_json_writer *w, slice s)
 {
     codec_out_byte(w->out, '"');
     for (size_t i = 0; i < s.len;) {
-        slice run = slice_first(slice_from(s, i), verbatim(w, slice_from(s, i)));
-        codec_out_put(w->out, run);
-        i += run.len;
+        slice plain = slice_first(slice_from(s, i), verbatim(w, slice_from(s, i)));
+        codec_out_put(w->out, plain);
+        i += plain.len;
         if (i == s.len)
             break;
         if (s.ptr[i] < 0x80) {

@@ -34,8 +34,8 @@ static inline uint64_t codec_line_blanks(uint64_t bytes)
     return (bytes - each * (' ' + 1)) & ~bytes & each << 7;
 }
 
-/* codec_line_run without vector instructions. */
-static inline const uint8_t *codec_line_run_portable(const uint8_t *p, const uint8_t *pe)
+/* codec_line_scan without vector instructions. */
+static inline const uint8_t *codec_line_scan_portable(const uint8_t *p, const uint8_t *pe)
 {
     for (; pe - p > 8; p += 8) {
         uint64_t blank = codec_line_blanks(bytes_u64le(p + 1));
@@ -47,7 +47,7 @@ static inline const uint8_t *codec_line_run_portable(const uint8_t *p, const uin
 
 /* The last of the bytes from p + 1 on that surely belong to the same argument as the one at p. The machines
  * use it to stay in one state for eight or sixteen bytes at a time, and look at the rest themselves. */
-static inline const uint8_t *codec_line_run(const uint8_t *p, const uint8_t *pe)
+static inline const uint8_t *codec_line_scan(const uint8_t *p, const uint8_t *pe)
 {
 #ifdef __SSE2__
     typedef uint8_t bytes16 __attribute__((vector_size(16)));
@@ -59,7 +59,7 @@ static inline const uint8_t *codec_line_run(const uint8_t *p, const uint8_t *pe)
             return p + (unsigned)__builtin_ctz(blank);
     }
 #endif
-    return codec_line_run_portable(p, pe);
+    return codec_line_scan_portable(p, pe);
 }
 
 /* A CR among n bytes from `at` on. */

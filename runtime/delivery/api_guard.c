@@ -8,7 +8,7 @@
 #include <midge/subject.h>
 
 enum {
-    STEPS_MAX = 256, /* subjects that one search looks at; a longer search counts as reaching its goal */
+    STEPS_MAX = 256, /* the subjects that one search visits; a longer search counts as a hit */
     LOGGED_MAX = 200 /* bytes of a subject */
 };
 
@@ -23,7 +23,7 @@ slice api_guard_call_of(slice subject)
     const slice after = slice_from(rest, dot != NULL ? (size_t)(dot - rest.ptr) : rest.len);
     if (slice_starts(after, api) && !slice_starts(after, SLICE_LIT(".API.$KV.")) &&
         !slice_starts(after, SLICE_LIT(".API.$OBJ.")))
-        return slice_from(after, api.len - 1); /* In "$JS.API.API.", the first is a domain. */
+        return slice_from(after, api.len - 1); /* In "$JS.API.API.", the first API is a domain. */
     return slice_starts(rest, api) ? after : SLICE_EMPTY;
 }
 
@@ -43,7 +43,7 @@ struct arrival {
     struct search *search;
 };
 
-static bool misses_goal(struct arrival *, const struct share *, slice subject);
+static bool subject_never_leads_to_goal(struct arrival *, const struct share *, slice subject);
 
 static bool has_passed_export(const struct import_step *s, const struct service_import *im)
 {
@@ -53,7 +53,7 @@ static bool has_passed_export(const struct import_step *s, const struct service_
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): DELIVERY_DEPTH_MAX bounds it. */
-static bool import_misses_goal(const struct arrival *at, const struct sub *sub, slice subject)
+static bool import_never_leads_to_goal(const struct arrival *at, const struct sub *sub, slice subject)
 {
     struct delivery *d = at->delivery;
     const struct service_import *im = (const struct service_import *)sub->target;
@@ -63,11 +63,12 @@ static bool import_misses_goal(const struct arrival *at, const struct sub *sub, 
     const struct import_step step = {im, im->export, at->steps};
     const slice there = import_exporter_subject(im, subject, &d->levels[d->depth].subject);
     return there.len > 0 &&
-           misses_goal(&(struct arrival){d, im->exporter->account, &step, at->search}, im->exporter, there);
+           subject_never_leads_to_goal(&(struct arrival){d, im->exporter->account, &step, at->search},
+                                       im->exporter, there);
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion) */
-static bool mapped_misses_goal(void *arrival, slice subject)
+static bool mapping_never_leads_to_goal(void *arrival, slice subject)
 {
     const struct arrival *at = arrival;
     struct delivery *d = at->delivery;
@@ -81,18 +82,18 @@ static bool mapped_misses_goal(void *arrival, slice subject)
     d->depth++;
     const struct sublist_result *r = delivery_match(d, at->account, subject);
     for (uint32_t i = 0; stays && i < r->plain_count; i++)
-        stays = import_misses_goal(at, r->plain[i], subject);
+        stays = import_never_leads_to_goal(at, r->plain[i], subject);
     d->depth--;
     return stays;
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion) */
-static bool misses_goal(struct arrival *at, const struct share *share, slice subject)
+static bool subject_never_leads_to_goal(struct arrival *at, const struct share *share, slice subject)
 {
     bool is_mapped = share != NULL && share->mappings != NULL &&
                      account_mappings_kind(share->mappings, subject) != MAPPING_KEEPS;
-    return is_mapped ? account_mappings_all(share->mappings, subject, mapped_misses_goal, at)
-                     : mapped_misses_goal(at, subject);
+    return is_mapped ? account_mappings_all(share->mappings, subject, mapping_never_leads_to_goal, at)
+                     : mapping_never_leads_to_goal(at, subject);
 }
 
 /* Returns true if the first byte shows that neither the API, a mapping nor an import takes the subject. */
@@ -109,7 +110,7 @@ bool api_guard_is_local_initial(const struct account *a, uint8_t initial)
     return initial != '_' && is_plainly_local(account_share(a), slice_make(&initial, 1));
 }
 
-static bool is_call(void *, struct account *, slice subject)
+static bool is_api_call(void *, struct account *, slice subject)
 {
     return api_guard_is_call(subject);
 }
@@ -118,19 +119,19 @@ bool api_guard_follow(struct delivery *d, struct account *a, slice subject)
 {
     if (is_plainly_local(account_share(a), subject))
         return false;
-    struct search search = {.budget = STEPS_MAX, .is_goal = is_call};
+    struct search search = {.budget = STEPS_MAX, .is_goal = is_api_call};
     subject = reply_prefix_strip(subject);
     /* The subject itself is checked too, because the server's own replies are not mapped. So a mapping away
      * from the API does not make it safe. */
     return api_guard_is_call(subject) ||
-           !misses_goal(&(struct arrival){d, a, NULL, &search}, account_share(a), subject);
+           !subject_never_leads_to_goal(&(struct arrival){d, a, NULL, &search}, account_share(a), subject);
 }
 
 bool api_guard_leads_to(struct delivery *d, struct account *a, slice subject,
                         bool (*is_goal)(void *ctx, struct account *, slice subject), void *ctx)
 {
     struct search search = {STEPS_MAX, is_goal, ctx};
-    return !mapped_misses_goal(&(struct arrival){d, a, NULL, &search}, subject);
+    return !mapping_never_leads_to_goal(&(struct arrival){d, a, NULL, &search}, subject);
 }
 
 /* ---- messages that are not requests ---- */

@@ -136,7 +136,7 @@ static enum delivery_verdict serve(struct delivery *d, struct origin *from, stru
 {
     struct delivery_service *s = (struct delivery_service *)sub->target;
     d->served = sub;
-    return is_stray_inbox(sub, m->subject) ? DELIVERY_NO : s->take(s, d, from, m);
+    return is_inbox_under_leading_wildcard(sub, m->subject) ? DELIVERY_NO : s->take(s, d, from, m);
 }
 
 const struct delivery_ops delivery_service_ops = {.take = serve};
@@ -201,10 +201,10 @@ static bool peer_accepts(struct delivery *d, const struct sub *s, const struct m
     return ops->accepts == NULL || ops->accepts(d, peer_of(s), m->subject, sub_queue(s));
 }
 
-/* Returns whether a consumer's message should rather go to another member, and then keeps this one in *kept
- * for the case that there is none. */
-static inline bool is_passed_over(struct delivery *d, const struct origin *from, struct sub *s,
-                                  const struct message *m, struct sub **kept)
+/* Returns whether a consumer's message should rather go to another member of the queue group. If so, *kept
+ * remembers this member in case there is no other. */
+static inline bool should_skip_member(struct delivery *d, const struct origin *from, struct sub *s,
+                                      const struct message *m, struct sub **kept)
 {
     if (m->shown.len == 0 || !receivers_would_withhold(d, from, s, m))
         return false;
@@ -223,9 +223,9 @@ static uint32_t choose_remote(struct delivery *d, const struct sub *s)
     return 0;
 }
 
-/* Returns how many places the member at `at` holds from there on. A peer's member holds as many adjacent ones
- * as its weight, and a walk over the group judges it once. */
-static uint32_t places_from(const struct sublist_group *g, uint32_t at)
+/* Returns how many adjacent slots of the queue group, from `at` on, hold the same member. A peer has as many
+ * slots as its weight, but is checked only once. */
+static uint32_t count_slots_of_member(const struct sublist_group *g, uint32_t at)
 {
     const struct sub *s = g->members[at];
     uint32_t last = at;
@@ -237,7 +237,7 @@ static uint32_t places_from(const struct sublist_group *g, uint32_t at)
 }
 
 /* Returns the index of a random local member, or of any member if none is local. A start at any index would
- * favor a local member that follows a run of remote ones. */
+ * favor a local member that follows several remote ones. */
 static uint32_t random_local_member(struct delivery *d, const struct sublist_group *g)
 {
     uint32_t here = 0, at = 0;
@@ -247,13 +247,13 @@ static uint32_t random_local_member(struct delivery *d, const struct sublist_gro
         if (!is_remote(g->members[any]))
             return any;
     }
-    for (uint32_t i = 0; i < g->count; i += places_from(g, i))
+    for (uint32_t i = 0; i < g->count; i += count_slots_of_member(g, i))
         here += !is_remote(g->members[i]);
     if (here == 0)
         return sublist_queue_start(g->count, delivery_random(d));
     uint32_t skip = sublist_queue_start(here, delivery_random(d));
     while (is_remote(g->members[at]) || skip-- > 0)
-        at += places_from(g, at);
+        at += count_slots_of_member(g, at);
     return at;
 }
 
@@ -267,7 +267,7 @@ static struct sub *choose_requeue_route(struct delivery *d, const struct origin 
     uint32_t at = sublist_queue_start(g->count, delivery_random(d));
     for (uint32_t tried = 0, n; tried < g->count; tried += n, at = sublist_queue_next(at + n - 1, g->count)) {
         struct sub *s = g->members[at];
-        n = places_from(g, at);
+        n = count_slots_of_member(g, at);
         if (delivery_kind(s) != DELIVERY_ROUTE || is_gateway(s) || is_from_origin_cluster(from, s) ||
             !peers_may_requeue(from, peer_of(s), members_here) || !peer_accepts(d, s, m))
             continue;
@@ -289,13 +289,13 @@ static uint32_t group_from_route(struct delivery *d, struct origin *from, const 
     uint32_t at = random_local_member(d, g);
     for (uint32_t tried = 0, n; tried < g->count; tried += n, at = sublist_queue_next(at + n - 1, g->count)) {
         struct sub *s = g->members[at];
-        n = places_from(g, at);
+        n = count_slots_of_member(g, at);
         if (delivery_kind(s) == DELIVERY_ROUTE)
             continue;
         if (!is_remote(s) && deliver_local(d, from, s, m) == DELIVERY_YES)
             return 1;
         if (is_remote(s) && leaf == NULL && peers_may_forward(from, peer_of(s), m->subject) &&
-            peer_accepts(d, s, m) && !is_passed_over(d, from, s, m, &denied))
+            peer_accepts(d, s, m) && !should_skip_member(d, from, s, m, &denied))
             leaf = s;
         members_here = members_here || !sub_closed(s);
     }
@@ -338,14 +338,14 @@ static uint32_t deliver_to_group(struct delivery *d, struct origin *from, const 
     uint32_t at = first_member(d, from, g);
     for (uint32_t tried = 0, n; tried < g->count; tried += n, at = sublist_queue_next(at + n - 1, g->count)) {
         struct sub *s = g->members[at];
-        n = places_from(g, at);
+        n = count_slots_of_member(g, at);
         if (!is_remote(s)) {
             if (deliver_local(d, from, s, m) == DELIVERY_YES)
                 return 1;
             continue;
         }
         if (!peers_may_forward(from, peer_of(s), m->subject) || is_from_origin_cluster(from, s) ||
-            !peer_accepts(d, s, m) || is_passed_over(d, from, s, m, &denied))
+            !peer_accepts(d, s, m) || should_skip_member(d, from, s, m, &denied))
             continue;
         if (is_gateway(s))
             gateway = nearer_gateway(gateway, s);
@@ -378,8 +378,8 @@ static uint32_t deliver_plain(struct delivery *d, struct origin *from, const str
     return n;
 }
 
-/* Offers the repeat of a captured MQTT message to the streams, which are the services that trace, and to the
- * servers that may have one. */
+/* Offers a resent MQTT message (mqtt/delivery/capture_request.h) only to local streams, and to servers that
+ * may have a stream for it. Streams are the services that support tracing. */
 static __attribute__((noinline)) uint32_t deliver_repeat(struct delivery *d, struct origin *from,
                                                          const struct sublist_result *r, struct message *m)
 {
@@ -398,9 +398,9 @@ static inline bool asks_for_numbers(const struct sublist_group *g)
     return slice_eq(g->queue, SLICE_LIT(PEERS_NUMBERED));
 }
 
-/* Numbers a message that enters the cluster here, if a handover needs that (peers.h). A leaf cluster
- * may need it at any time for what it maps or imports, because each of its servers gets such a message at
- * once. Its servers join a reserved group for those subjects (leaf_choice.c). */
+/* Gives a sequence number to a message that enters the cluster here, if the handover of a stream needs one
+ * (peers.h). A leaf cluster may always need numbers for the subjects that it maps or imports, because all its
+ * servers get such a message at once. They join a reserved queue group for those subjects (leaf_choice.c). */
 static __attribute__((noinline)) void number_if_asked(struct delivery *d, const struct origin *from,
                                                       struct message *m)
 {

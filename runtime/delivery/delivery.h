@@ -156,8 +156,8 @@ struct delivery_peer {
     const char *id;       /* the server id, for routes and gateways, which may have no name */
     atomic_bool requeues; /* a route whose server understands requeued messages (peers.h) */
     bool spoke;           /* a leaf connection on which we are the spoke */
-    bool checks_referred; /* a leaf connection whose server checks referred targets (targets.h) */
-    bool isolated;        /* a leaf connection that gets no interest and no message of another */
+    bool checks_referred; /* a leaf connection whose server can check a request's targets (targets.h) */
+    bool isolated;        /* a leaf connection that gets no interest or message from other leaf connections */
     slice cluster;        /* of the leaf node; may be empty */
     /* If not NULL, this struct is a proxy for that leaf connection in the account of a stream's exporter
      * (import_stream.h). */
@@ -165,9 +165,9 @@ struct delivery_peer {
     /* Gateways. */
     bool answers; /* this peer takes only mapped replies (mapped_reply.h) and finds their cluster itself */
     _Atomic int64_t distance; /* ns; the nearest cluster serves a queue group */
-    /* Surveys (receivers.h). */
-    atomic_bool has_denials; /* The peer has sent DENIES. */
-    atomic_uint forgets;     /* The number of times that it has sent FORGET. */
+    /* The state of the queries about denied subjects (receivers.h). */
+    atomic_bool has_denials; /* The peer has said that a subscriber has a deny list. */
+    atomic_uint forgets;     /* How often the peer has invalidated its replies (FORGET). */
     bool has_joined, was_answered;
     struct delivery_peer *next_joined, **joined_at;
 };
@@ -236,7 +236,7 @@ struct delivery_ops {
      * subscription takes every message, and the peer of a remote one is asked. */
     void (*survey)(struct delivery *d, const struct origin *from, struct account *a, const struct sub *sub,
                    slice subject, struct survey *);
-    /* [any loop] Gateways: does the same for a mapped reply that has come by a route or gateway. */
+    /* [any loop] Gateways: like `survey`, for a `_GR_.` reply that has come by a route or gateway. */
     void (*survey_mapped_reply)(struct delivery *d, const struct origin *from, struct account *a,
                                 slice subject, struct survey *);
     /* [the peer's loop] Leaf connections: returns whether the peer that has sent the current message also
@@ -267,7 +267,7 @@ struct delivery_publisher {
     bool (*allows)(void *ctx, slice subject);
     void *ctx;
     bool ignores_targets; /* hardening.check_targets is false */
-    bool hides_stored;    /* Its subscribe deny list covers stored messages. */
+    bool hides_stored;    /* The publisher's subscribe deny list covers stored messages. */
 };
 
 /* DELIVERY_CAPTURE_UNKNOWN: this server does not know all streams of its cluster. */
@@ -290,10 +290,10 @@ struct delivery_host {
     _Atomic int64_t gateways_open_by;
     struct reply_notes *reply_map, *measured; /* mapped_reply.h, latency_remote.h */
     _Atomic uint64_t reply_map_count, measured_count;
-    struct reply_notes *peer_verdicts; /* peer_streams.h */
+    struct reply_notes *peer_verdicts; /* see peer_streams.h */
     _Atomic uint64_t peer_verdict_count;
-    struct receivers *receivers; /* receivers.h */
-    atomic_bool has_denials;     /* receivers_may_deny */
+    struct receivers *receivers; /* see receivers.h */
+    atomic_bool has_denials;     /* see receivers_may_deny */
     atomic_uint link_kinds;      /* A bit for each delivery_kind of which this server has had a connection. */
     /* Replaces the operations of DELIVERY_CLIENT for traced messages (msg_trace.h). */
     const struct delivery_ops *traced_clients;
@@ -306,11 +306,11 @@ struct delivery_host {
                    const struct delivery_publisher *, uint32_t *takers);
     /* [any loop] Returns false if `screen` passes every message on this subject. Set together with it. */
     bool (*needs_screen)(slice subject);
-    /* [any loop] For targets.h; jetstream/api/request_guard.h describes both. They are required if a user has
-     * permissions. */
+    /* [any loop] These two hooks check JetStream requests for targets.h, and are required if a user has
+     * permissions. jetstream/api/request_guard.h describes them. */
     bool (*judge_request)(struct targets_check *, const struct targets_call *, const struct message *);
     enum delivery_capture (*captures)(struct delivery_host *, slice account, slice pattern);
-    /* JetStream's catalog for those two, or NULL. A cluster's member first sets `catalog_is_current`. */
+    /* The catalog for the two hooks above, or NULL. In a cluster `catalog_is_current` is set first. */
     struct catalog *_Atomic catalog;
     const atomic_bool *catalog_is_current;
     _Atomic uint64_t catalog_changes; /* grows after a stream has got new subjects */
@@ -369,7 +369,7 @@ struct delivery {
     uint64_t kept_from_api;   /* messages that this loop has withheld (api_guard.h) */
     bool denied_shown; /* Set when a client's deny list matches a consumer's message. The sender clears it. */
     struct pacing pacing; /* The pacing state of the connection that is being read. */
-    /* The targets of the current request that a leaf connection's server must check (targets.h), or NULL. */
+    /* The subjects in the current request that a leaf connection's peer must check (targets.h), or NULL. */
     const struct targets_referral *referral;
 };
 

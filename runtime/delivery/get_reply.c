@@ -39,7 +39,7 @@ static bool has_header(slice hdr, const char *name)
 
 /* The server's headers follow the stored ones, which may have the same names. Returns the block from the
  * line before the last Nats-Subject on, or an empty slice. */
-static slice servers_headers(slice hdr)
+static slice headers_added_by_server(slice hdr)
 {
     slice last = SLICE_EMPTY;
     for (const uint8_t *at;
@@ -50,20 +50,20 @@ static slice servers_headers(slice hdr)
     return last;
 }
 
-enum get_reply get_reply_judge(const struct permissions *p, const struct message *m, slice queue,
+enum get_reply get_reply_check(const struct permissions *p, const struct message *m, slice queue,
                                struct codec_out *subject)
 {
     slice stored;
-    if (m->shown.len > 0) /* A consumer's delivery has stored headers alone. */
+    if (m->shown.len > 0) /* A consumer's delivery has only its publisher's headers. */
         return GET_REPLY_ALLOWED;
     if (slice_starts(m->data, SLICE_LIT(STORED)) &&
         is_denied_json(p, slice_from(m->data, sizeof STORED - 1), queue, subject))
         return GET_REPLY_DENIED_API;
-    const slice hdr = servers_headers(m->hdr);
+    const slice hdr = headers_added_by_server(m->hdr);
     if (!codec_headers_get_unchecked(hdr, SLICE_LIT("Nats-Subject"), &stored) ||
         !has_header(hdr, "Nats-Sequence"))
         return GET_REPLY_ALLOWED;
-    /* A republished message has the last sequence too. Whoever configured that has chosen its audience. */
+    /* A republished message has similar headers, but the stream's administrator has chosen its audience. */
     const bool is_in_batch = has_header(hdr, "Nats-Num-Pending");
     if ((!is_in_batch && has_header(hdr, "Nats-Last-Sequence")) || !is_denied(p, stored, queue, subject))
         return GET_REPLY_ALLOWED;

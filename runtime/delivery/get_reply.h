@@ -16,15 +16,15 @@
 #include <midge/memory.h>
 
 enum get_reply {
-    GET_REPLY_ALLOWED, /* also any message that is no such reply */
+    GET_REPLY_ALLOWED, /* The reply is allowed, or the message is no reply to a get. */
     GET_REPLY_DENIED_DIRECT,
-    GET_REPLY_DENIED_IN_BATCH, /* The other messages of the batch follow it. */
-    GET_REPLY_DENIED_API,      /* the reply to STREAM.MSG.GET */
+    GET_REPLY_DENIED_IN_BATCH, /* The reply is denied, and more messages of its batch follow. */
+    GET_REPLY_DENIED_API,      /* The reply to STREAM.MSG.GET is denied. */
 };
 
 /* Returns whether the subscribe deny list covers the stored message in `m`. If so, `subject` gets the
  * beginning of its subject, for the log. */
-enum get_reply get_reply_judge(const struct permissions *, const struct message *m, slice queue,
+enum get_reply get_reply_check(const struct permissions *, const struct message *m, slice queue,
                                struct codec_out *subject);
 
 /* Returns the error that takes the place of a denied reply outside a batch. It borrows the subject of `m`,

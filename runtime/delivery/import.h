@@ -47,7 +47,6 @@ struct imports {
     size_t sweep_at;       /* the account at which the sweep resumes */
 };
 
-/* Initializes `im`. */
 void imports_init(struct imports *im, struct delivery_host *host, struct accounts_ref *accounts,
                   slice server_name);
 

@@ -48,8 +48,8 @@ static void describe_publisher(const struct delivery *d, const struct origin *fr
                                      .server = detailed ? d->host->imports->server_name : SLICE_EMPTY};
 }
 
-/* A fast batch's reply subject, which ends in $FI, has its position. By that of a pull request, a consumer on
- * another server sees when the worker leaves. */
+/* Returns whether the responder needs the requestor's own reply subject. That of a fast batch ends in $FI and
+ * holds a position. That of a pull request lets a consumer on another server see the worker leave. */
 static bool needs_original_reply(const struct service_import *im, const struct message *m)
 {
     static const char pull[] = ".CONSUMER.MSG.NEXT.";
@@ -91,11 +91,11 @@ static void build_request_info(const struct delivery *d, const struct origin *fr
     }
 }
 
-/* Returns whether the line, which is not the block's first, has a header that the guards judge, but follows a
- * bare LF. They have then taken it for a part of the value before it. */
-static bool has_passed_unjudged(slice block, slice line)
+/* Returns whether the line has a header that permissions apply to, but follows a bare LF. The permission
+ * checks have then taken it for a part of the previous value. The line is not the block's first. */
+static bool is_unchecked_header(slice block, slice line)
 {
-    return header_lines_is_hidden(block, line) &&
+    return header_line_follows_bare_lf(block, line) &&
            targets_are_in_headers(slice_make(line.ptr - 1, line.len + 1));
 }
 
@@ -111,7 +111,7 @@ static void put_other_headers(struct codec_out *out, slice block)
     while (block.len > 0) {
         slice line = header_lines_next(&block);
         if (line.len == 0 || slice_starts(line, SLICE_LIT(CLIENT_INFO_HEADER ":")) ||
-            slice_starts(line, SLICE_LIT(TARGETS_RESPONSE_TOPIC ":")) || has_passed_unjudged(whole, line))
+            slice_starts(line, SLICE_LIT(TARGETS_RESPONSE_TOPIC ":")) || is_unchecked_header(whole, line))
             continue;
         codec_out_put(out, line);
         codec_out_put(out, SLICE_LIT("\r\n"));

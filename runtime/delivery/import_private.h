@@ -96,7 +96,7 @@ struct crossing {
     const struct share *share;           /* The target account's share, for its mappings. */
     const struct service_import *import; /* NULL: the message is a response */
     slice before;                        /* the subject before the import */
-    const struct share *from;            /* of the account that the message leaves */
+    const struct share *from;            /* the exports and imports of the account that the message leaves */
 };
 /* Applies the target account's mappings and publishes there. Returns the number of
  * receivers. */

@@ -26,8 +26,8 @@ static bool bypasses_api_import(const struct service_import *im, slice subject)
 
 /* Returns whether the message has passed this import before it reached this server. The server at which it
  * enters a cluster applies the imports, and a leaf connection marks those that its far side has applied. */
-static bool is_applied(struct delivery *d, const struct origin *from, const struct service_import *im,
-                       slice subject)
+static bool import_was_applied(struct delivery *d, const struct origin *from, const struct service_import *im,
+                               slice subject)
 {
     if (from->from == FROM_ROUTE || from->from == FROM_GATEWAY)
         return true;
@@ -44,7 +44,7 @@ static bool import_applies(struct delivery *d, const struct origin *from, const 
         return false;
     if (d->passed != NULL && d->passed->service_count < PASSED_IMPORTS_MAX)
         d->passed->services[d->passed->service_count++] = im;
-    if (is_applied(d, from, im, subject))
+    if (import_was_applied(d, from, im, subject))
         return false;
     for (const struct import_step *s = d->steps; s != NULL; s = s->before) {
         if (s->export == im->export)
@@ -73,8 +73,8 @@ uint32_t import_enter(struct delivery *d, struct origin *from, struct account *t
     return n;
 }
 
-static uint32_t cross_mapped(struct delivery *d, struct origin *from, const struct crossing *way,
-                             slice unmapped, struct message *m)
+static uint32_t cross_import_after_mapping(struct delivery *d, struct origin *from,
+                                           const struct crossing *way, slice unmapped, struct message *m)
 {
     enum mqtt_copy copy = from->mqtt_copy;
     if (way->import != NULL && mqtt_stored_topic(unmapped).len > 0 &&
@@ -96,10 +96,10 @@ uint32_t import_cross(struct delivery *d, struct origin *from, const struct cros
     if (m->subject.len == 0)
         return 0;
     if (!stamp_is_on(way->share))
-        return cross_mapped(d, from, way, unmapped, m);
+        return cross_import_after_mapping(d, from, way, unmapped, m);
     struct stamped room;
-    struct message *stamped = stamp_imported(way->share, m, way->from, way->before, &room);
-    const uint32_t n = stamped != NULL ? cross_mapped(d, from, way, unmapped, stamped) : 0;
+    struct message *stamped = stamp_on_import(way->share, m, way->from, way->before, &room);
+    const uint32_t n = stamped != NULL ? cross_import_after_mapping(d, from, way, unmapped, stamped) : 0;
     stamp_release(&room);
     return n;
 }
@@ -194,7 +194,8 @@ static enum delivery_verdict deliver_to_import(struct delivery *d, struct origin
     return DELIVERY_YES;
 }
 
-/* A request loses its stored subject, so only the deliveries to a response's subject can be withheld. */
+/* Adds the receivers beyond a service import to a survey (receivers.h). A request loses its stored subject,
+ * so only deliveries to a response's subject can be withheld. */
 static void survey_import(struct delivery *d, const struct origin *from, struct account *a,
                           const struct sub *sub, slice subject, struct survey *s)
 {

@@ -67,7 +67,7 @@ static bool is_forwarded(struct delivery *d, const struct account *importer, con
            mqtt_hooks.delivery.is_followed(d, im->exporter, importer);
 }
 
-/* The exporter can name any account in a dead letter. */
+/* Returns whether the message claims to be a dead letter. The exporter can name any account in it. */
 static bool is_dead_letter(const struct message *m)
 {
     return m->hdr.len > 0 && targets_is_published_dead_letter(m);
@@ -99,7 +99,7 @@ static enum delivery_verdict take_dead_letter(struct delivery *d, struct origin 
                                           : d->trace == NULL
                                               ? delivery_take(d, from, shadow->original, &there)
                                               : take_traced(d, from, shadow, &there);
-    if (codec_out_ok(&room.hdr)) /* The body then belongs to the marked clone. */
+    if (codec_out_ok(&room.hdr)) /* The body then belongs to the copy with the changed headers. */
         body_drop(there.body);
     free(room.hdr.ptr);
     return verdict;
@@ -110,7 +110,7 @@ static const struct share *exporter_share(const struct stream_import *im)
     return im->exporter == NULL ? NULL : account_share(im->exporter);
 }
 
-/* `there` is the message `m` as the importer gets it. */
+/* Offers `there`, which is `m` as the importer gets it, to the subscription for which `shadow` stands. */
 static inline enum delivery_verdict offer_to_original(struct delivery *d, struct origin *from,
                                                       const struct shadow *shadow, const struct message *m,
                                                       struct message *there)
@@ -155,7 +155,7 @@ static enum delivery_verdict deliver_to_shadow(struct delivery *d, struct origin
     if (stamp_is_on(share)) {
         struct stamped room;
         struct message *stamped =
-            stamp_imported(share, &there, exporter_share(shadow->import), m->subject, &room);
+            stamp_on_import(share, &there, exporter_share(shadow->import), m->subject, &room);
         verdict = stamped != NULL ? offer_to_original(d, from, shadow, m, stamped) : DELIVERY_NO;
         stamp_release(&room);
     } else {
@@ -206,7 +206,7 @@ static bool send_dead_letter_to_leaf(struct delivery *d, struct origin *from, co
     struct unchecked_letter room;
     const bool is_marked = targets_mark_unchecked(&there, &room);
     const bool sent = is_marked && send_to_leaf(d, from, to, m, &there);
-    if (is_marked) /* The body then belongs to the marked clone. */
+    if (is_marked) /* The body then belongs to the copy with the changed headers. */
         body_drop(there.body);
     free(room.hdr.ptr);
     return sent;
@@ -222,9 +222,9 @@ static bool forward_to_leaf(struct delivery *d, struct origin *from, struct acco
     there.subject = local_subject(d, p->import, m->subject);
     if (there.subject.len == 0 || is_forwarded(d, p->importer, p->import, m, there.subject))
         return false;
-    struct message *passed = stamp_is_on(share)
-                                 ? stamp_imported(share, &there, exporter_share(p->import), m->subject, &room)
-                                 : &there;
+    struct message *passed =
+        stamp_is_on(share) ? stamp_on_import(share, &there, exporter_share(p->import), m->subject, &room)
+                           : &there;
     const bool sent =
         passed != NULL && (is_dead_letter(passed) ? send_dead_letter_to_leaf(d, from, to, m, *passed)
                                                   : send_to_leaf(d, from, to, m, passed));
@@ -241,8 +241,8 @@ static bool accepts(struct delivery *d, const struct delivery_peer *to, slice su
     return ops->accepts == NULL || ops->accepts(d, to->behind, local_subject(d, p->import, subject), queue);
 }
 
-static void survey_shadow(struct delivery *d, const struct origin *from, struct account *,
-                          const struct sub *sub, slice subject, struct survey *s)
+static void survey_importer_sub(struct delivery *d, const struct origin *from, struct account *,
+                                const struct sub *sub, slice subject, struct survey *s)
 {
     if (delivery_kind(sub) == DELIVERY_LEAF) {
         const struct shadow_peer *p = (const struct shadow_peer *)sub->target;
@@ -255,7 +255,7 @@ static void survey_shadow(struct delivery *d, const struct origin *from, struct 
 }
 
 const struct delivery_ops import_stream_ops = {
-    .take = deliver_to_shadow, .send = forward_to_leaf, .accepts = accepts, .survey = survey_shadow};
+    .take = deliver_to_shadow, .send = forward_to_leaf, .accepts = accepts, .survey = survey_importer_sub};
 
 /* ---- the table ---- */
 

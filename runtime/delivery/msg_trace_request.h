@@ -20,7 +20,7 @@
 struct msg_trace_request {
     slice dest;     /* the subject for trace events; empty: the account's destination */
     bool only;      /* trace the message without delivering it */
-    bool explains;  /* MSG_TRACE_EXPLAIN */
+    bool explains;  /* The request has the header MSG_TRACE_EXPLAIN. */
     slice obsolete; /* value of Nats-Trace-Origin-Account, which disables tracing; or empty */
     slice hop;      /* the Nats-Trace-Hop of the sending server; empty if absent or above MSG_TRACE_HOP_MAX */
     enum encoding encoding;

@@ -11,7 +11,7 @@
 #define VALID_NS  (2 * NS_PER_SECOND)
 #define REPEAT_NS (NS_PER_SECOND / 20)
 
-enum { QUESTION_MAX = 900 }; /* bytes; a note has room for that and its verb */
+enum { QUESTION_MAX = 900 }; /* in bytes; a note (link.h) has room for such a query and its verb */
 
 /* What this server knows about one question to one peer. The times are monotonic. */
 struct question {
@@ -43,15 +43,16 @@ static void send_note(struct delivery *d, struct delivery_peer *to, const char *
     d->host->ops[to->kind]->note(d, to, slice_str(text));
 }
 
-/* A gateway does not say which program it is, and neither does a route which release. */
-static bool may_answer(const struct delivery_peer *p)
+/* Support for the query is a guess: a gateway does not name its program, nor a route its release. */
+static bool peer_may_support_query(const struct delivery_peer *p)
 {
     return p->behind == NULL &&
            (p->kind == DELIVERY_LEAF ? p->checks_referred
                                      : p->kind == DELIVERY_GATEWAY || atomic_load(&p->requeues));
 }
 
-static enum peer_verdict ask(struct delivery *d, struct delivery_peer *peer, slice words, bool can_wait)
+static enum peer_verdict query_peer(struct delivery *d, struct delivery_peer *peer, slice words,
+                                    bool can_wait)
 {
     const int64_t now = d->loop->now;
     const struct reply_key key = key_of(peer, words);
@@ -62,7 +63,7 @@ static enum peer_verdict ask(struct delivery *d, struct delivery_peer *peer, sli
     const bool is_valid = is_known && now - q.answered_at < VALID_NS;
     if (is_known && now - q.answered_at < RENEW_NS)
         return q.verdict;
-    /* A question that was not repeated does not show that a peer has fallen silent. */
+    /* A peer counts as silent only if the query has been repeated without a reply. */
     const bool opens = !q.is_open || ((is_known || is_leaf) && now - q.asked_at > VALID_NS);
     const bool is_silent = !opens && now - q.opened_at > (is_leaf ? VALID_NS : VALID_NS / 2);
     if (opens || now - q.asked_at >= (is_silent || is_valid ? RENEW_NS : REPEAT_NS)) {
@@ -85,12 +86,12 @@ static enum peer_verdict judge(struct delivery *d, struct account *a, const stru
     char text[QUESTION_MAX];
     const int len = snprintf(text, sizeof text, "%d %.*s%s%.*s", up, LOG_SLICE(sub_subject(s)),
                              account.len > 0 ? " " : "", LOG_SLICE(account));
-    return may_answer(peer) && (size_t)len < sizeof text
-               ? ask(d, peer, slice_make(text, (size_t)len), can_wait)
+    return peer_may_support_query(peer) && (size_t)len < sizeof text
+               ? query_peer(d, peer, slice_make(text, (size_t)len), can_wait)
                : PEER_UNKNOWN;
 }
 
-enum peer_verdict peer_streams_judge(struct delivery *d, struct account *a, const struct sub *s,
+enum peer_verdict peer_streams_check(struct delivery *d, struct account *a, const struct sub *s,
                                      bool can_wait)
 {
     return judge(d, a, s, true, can_wait);
@@ -99,7 +100,7 @@ enum peer_verdict peer_streams_judge(struct delivery *d, struct account *a, cons
 /* ---- answers ---- */
 
 /* Returns whether a message from the peer can go on to this remote subscription. */
-static bool is_reached(const struct delivery_peer *from, bool up, const struct sub *s)
+static bool can_forward_to_subscription(const struct delivery_peer *from, bool up, const struct sub *s)
 {
     const struct delivery_peer *to = (const struct delivery_peer *)s->target;
     if (to == from || (to->spoke && !up) || (from->kind == DELIVERY_LEAF && delivery_is_of_cluster(s, from)))
@@ -108,20 +109,21 @@ static bool is_reached(const struct delivery_peer *from, bool up, const struct s
                                         : from->kind == DELIVERY_LEAF || to->kind != DELIVERY_GATEWAY;
 }
 
-static enum peer_verdict judge_subscriber(struct delivery *d, struct account *a, const struct sub *s, bool up)
+static enum peer_verdict check_subscriber_for_stream(struct delivery *d, struct account *a,
+                                                     const struct sub *s, bool up)
 {
     const enum delivery_kind kind = delivery_kind(s);
     if (kind < DELIVERY_ROUTE)
         return kind == DELIVERY_SERVICE || kind == DELIVERY_SERVICE_IMPORT ? PEER_STREAM : PEER_CLIENTS;
     const enum peer_verdict verdict = judge(d, a, s, up, true);
-    /* The catalog has the streams of the Go servers in the cluster. */
+    /* The catalog lists the streams of the cluster's Go servers, so no reply from them is needed. */
     return verdict == PEER_UNKNOWN && !delivery_is_beyond_leaf(s) &&
                    d->host->captures(d->host, a->name, sub_subject(s)) == DELIVERY_NOT_CAPTURED
                ? PEER_CLIENTS
                : verdict;
 }
 
-void peer_streams_on_ask(struct delivery *d, struct delivery_peer *from, struct account *a, slice words)
+void peer_streams_on_query(struct delivery *d, struct delivery_peer *from, struct account *a, slice words)
 {
     char head[sizeof "TELL 0"] = "TELL 0";
     enum peer_verdict verdict = PEER_CLIENTS;
@@ -135,9 +137,9 @@ void peer_streams_on_ask(struct delivery *d, struct delivery_peer *from, struct 
     for (uint32_t i = 0; i < r->plain_count; i++) {
         const struct sub *s = r->plain[i];
         if (!slice_eq(sub_subject(s), subject) ||
-            (delivery_kind(s) >= DELIVERY_ROUTE && !is_reached(from, up, s)))
+            (delivery_kind(s) >= DELIVERY_ROUTE && !can_forward_to_subscription(from, up, s)))
             continue;
-        const enum peer_verdict one = judge_subscriber(d, a, s, up);
+        const enum peer_verdict one = check_subscriber_for_stream(d, a, s, up);
         verdict = one > verdict ? one : verdict;
     }
     head[sizeof head - 2] = (char)('0' + verdict);
@@ -145,7 +147,7 @@ void peer_streams_on_ask(struct delivery *d, struct delivery_peer *from, struct 
         send_note(d, from, head, words);
 }
 
-void peer_streams_on_tell(struct delivery *d, struct delivery_peer *from, slice words)
+void peer_streams_on_verdict(struct delivery *d, struct delivery_peer *from, slice words)
 {
     const struct reply_key key = key_of(from, slice_from(words, 2));
     struct question q;

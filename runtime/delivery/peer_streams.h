@@ -28,17 +28,17 @@ enum { PEER_STREAMS_MAX_BYTES = 1 << 20 };
 enum peer_verdict {
     PEER_CLIENTS = 0, /* Only clients subscribe. */
     PEER_UNKNOWN = 1, /* A Go server or an earlier release has advertised the subject. */
-    PEER_PENDING = 2, /* A question is on its way. This lasts for two seconds at most. */
+    PEER_PENDING = 2, /* A query is in flight. This lasts for two seconds at most. */
     PEER_STREAM = 3,  /* A stream, service import or mapping takes the subject, or a leaf peer is silent. */
 };
 
-/* Returns the verdict for a remote subscription, and asks its peer if necessary. A caller that cannot wait
- * gets an outdated verdict, if there is one, instead of PEER_PENDING. */
-enum peer_verdict peer_streams_judge(struct delivery *, struct account *, const struct sub *, bool can_wait);
+/* Returns whether a remote subscription stands for a stream, and queries its peer if necessary. A caller that
+ * cannot wait gets an outdated verdict, if there is one, instead of PEER_PENDING. */
+enum peer_verdict peer_streams_check(struct delivery *, struct account *, const struct sub *, bool can_wait);
 
-/* Handles the words after ASK. `a` is the account that they name, or that of the leaf connection. */
-void peer_streams_on_ask(struct delivery *, struct delivery_peer *from, struct account *a, slice words);
-/* Handles the words after TELL. */
-void peer_streams_on_tell(struct delivery *, struct delivery_peer *from, slice words);
+/* Handles a peer's ASK note. `a` is the account that `words` name, or that of the leaf connection. */
+void peer_streams_on_query(struct delivery *, struct delivery_peer *from, struct account *a, slice words);
+/* Handles a peer's TELL note, which has its verdict. `words` follow the verb. */
+void peer_streams_on_verdict(struct delivery *, struct delivery_peer *from, slice words);
 
 #endif

@@ -38,12 +38,12 @@ static bool is_imported_response(const struct origin *from)
     return from->from == FROM_ROUTE && from->imported;
 }
 
-/* Only a service import connects an isolated leaf node with another one. A route's frame has an origin
- * cluster if a leaf node has sent the message, and a gateway's frame has a tag. */
+/* Returns whether the message would pass between an isolated leaf node and another one, which only a service
+ * import may do. A leaf node's message has an origin cluster on a route, and a tag on a gateway. */
 static bool breaks_isolation(const struct origin *from, const struct delivery_peer *to)
 {
     return (to->behind != NULL ? to->behind : to)->isolated && !from->imported &&
-           (from->from >= FROM_LEAF || from->cluster.len > 0 || peers_via(from).len > 0);
+           (from->from >= FROM_LEAF || from->cluster.len > 0 || peers_via_tag(from).len > 0);
 }
 
 bool peers_may_forward(const struct origin *from, const struct delivery_peer *to, slice subject)

@@ -35,7 +35,7 @@ bool peers_may_forward(const struct origin *from, const struct delivery_peer *to
 #define PEERS_NUMBER   PEERS_ONCE "#"
 
 enum { PEERS_NUMBER_TEXT = sizeof PEERS_NUMBER + 16 };
-/* Writes the group that carries a number, and returns it. */
+/* Writes the pseudo queue group that holds a message's number, and returns it. */
 slice peers_number_group(uint64_t number, char text[PEERS_NUMBER_TEXT]);
 /* Removes the number from the end of a received frame's groups, and returns it. Returns 0 if there is none.
  */
@@ -46,7 +46,7 @@ uint64_t peers_take_number(struct origin *from);
 #define PEERS_VIA "$_VIA_."
 
 /* Returns the PEERS_VIA tag of a received message, or an empty slice. */
-static inline slice peers_via(const struct origin *from)
+static inline slice peers_via_tag(const struct origin *from)
 {
     bool marked =
         from->group_count > 0 && !from->imported && slice_starts(from->groups[0], SLICE_LIT(PEERS_VIA));
@@ -55,7 +55,7 @@ static inline slice peers_via(const struct origin *from)
 
 /* A frame whose list of groups has this name carries no request (api_guard.h). */
 #define PEERS_UNREQUESTED PEERS_ONCE "unrequested"
-/* This prefix and a subject name a referred target (targets.h) among the groups of a frame. */
+/* A frame names a target for its peer to check (targets.h) as a queue group: this prefix and the subject. */
 #define PEERS_REFERRED PEERS_ONCE "?"
 
 static inline bool peers_is_tried_mark(slice group)
@@ -94,7 +94,6 @@ static inline bool peers_send(struct delivery *d, struct origin *from, struct ac
  * message. */
 struct peer_list;
 
-/* Returns an empty list. */
 struct peer_list *peer_list_new(void);
 /* Frees the list. NULL is allowed. */
 void peer_list_free(struct peer_list *p);

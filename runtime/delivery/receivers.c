@@ -12,31 +12,31 @@
 #include <pthread.h>
 
 #define RENEW_NS   (RECEIVERS_VALID_NS / 4)
-#define REPEAT_NS  NS_PER_MS /* An open question is repeated after this, and then at doubling intervals. */
+#define REPEAT_NS  NS_PER_MS /* A query is repeated after this time, then at doubling intervals. */
 #define KEEP_NS    (2 * NS_PER_SECOND)
 #define OVERDUE_NS NS_PER_SECOND
-#define FORGET_NS  (NS_PER_SECOND / 5) /* the cost of one FORGET; a second's worth may come at once */
+#define FORGET_NS  (NS_PER_SECOND / 5) /* the average time between two FORGET notes; five may come at once */
 #define NOTHING    SLICE_LIT(".")
 
 enum {
-    HOPS_MAX = 16,      /* A question that goes round ends here. */
-    QUESTION_MAX = 960, /* bytes of the words */
-    NOTE_MAX = 1000,    /* bytes of the verb, the words and the entries; a connection takes that many */
+    HOPS_MAX = 16,      /* A query that travels in a circle ends after this many hops. */
+    QUESTION_MAX = 960, /* the bytes of a query after its verb */
+    NOTE_MAX = 1000,    /* the most bytes of a note that a connection accepts */
     TABLE_BYTES = 4 << 20,
 };
 
-/* The bits of FINDINGS, which is one digit. */
+/* The bits of the digit FINDINGS in a SURVEYED note. */
 enum { TAKES = 1, DENIES = 2 };
 
 struct receivers {
-    struct reply_notes *table; /* by enum record */
+    struct reply_notes *table; /* the queries and their replies; see enum record */
     _Atomic uint64_t count;
     _Atomic uint64_t changes; /* The number of calls of receivers_changed. */
     /* Guards the fields below, the peers' was_answered, and the setting of has_denials. */
     pthread_mutex_t lock;
     struct delivery_peer *peers;
-    bool has_answered;       /* A peer's was_answered is set. */
-    int64_t forgets_paid_at; /* The time by which the rate limit has paid for each FORGET so far. */
+    bool has_answered;       /* At least one peer has was_answered set. */
+    int64_t forgets_paid_at; /* The rate limit of FORGET notes is used up until this time. */
 };
 
 struct receivers *receivers_new(struct env *env)
@@ -105,14 +105,14 @@ void receivers_leave(struct delivery_host *h, struct delivery_peer *p)
     pthread_mutex_unlock(&h->receivers->lock);
 }
 
-void receivers_on_denies(struct delivery *d, struct delivery_peer *p)
+void receivers_on_deny_notice(struct delivery *d, struct delivery_peer *p)
 {
     atomic_store(&p->has_denials, true);
     if (p->has_joined)
         receivers_announce_denials(d);
 }
 
-/* The rate limit keeps a client that subscribes all the time from stopping other consumers. */
+/* FORGET is rate-limited, so that a client that subscribes all the time cannot stall other consumers. */
 void receivers_changed(struct delivery *d)
 {
     struct receivers *r = d->host->receivers;
@@ -131,7 +131,7 @@ void receivers_changed(struct delivery *d)
     pthread_mutex_unlock(&r->lock);
 }
 
-void receivers_on_forget(struct delivery *d, struct delivery_peer *p)
+void receivers_on_invalidation(struct delivery *d, struct delivery_peer *p)
 {
     atomic_fetch_add(&p->forgets, 1);
     if (p->has_joined)
@@ -149,7 +149,7 @@ static slice next_word(slice *text)
     return word;
 }
 
-static slice after_words(slice text, unsigned count)
+static slice skip_words(slice text, unsigned count)
 {
     while (count-- > 0)
         (void)next_word(&text);
@@ -179,24 +179,24 @@ static uint64_t number_of(slice word)
     return number;
 }
 
-/* The loops that ask and the loop that gets the answer write different records, so neither undoes the other.
- */
+/* The kinds of entry in the table. The loops that query and the loop that gets the reply write different
+ * entries, so neither overwrites the other's. */
 enum record {
-    ASKED,    /* a struct asking for the words */
-    ANSWERED, /* a struct answer_note for the words */
-    RECALLED, /* the last struct answer_note for the words after the numbers */
+    ASKED,    /* a struct asking, keyed by the query's text */
+    ANSWERED, /* a struct answer_note, keyed by the query's text */
+    RECALLED, /* the last struct answer_note, keyed by the query's text without its numbers */
     RECORDS
 };
 
 struct asking {
-    int64_t opened_at; /* the first question since the last answer */
+    int64_t opened_at; /* when the first query since the last reply was sent */
     int64_t asked_at;
 };
 
-/* The table has only the bytes of `entries` that are used. */
+/* A peer's reply. The table stores only the used bytes of `entries`. */
 struct answer_note {
     int64_t at;
-    unsigned forgets; /* the peer's at that time */
+    unsigned forgets; /* the peer's count of FORGET notes when it replied */
     uint16_t findings, len;
     uint8_t entries[NOTE_MAX];
 };
@@ -216,10 +216,10 @@ static void save(struct delivery *d, const struct delivery_peer *p, enum record 
                     value, d->loop->now);
 }
 
-/* Sends the question unless it was just sent, and returns for how long the peer has been silent. The renewals
- * do not wait for each other's answers, so a round trip may be longer than the life of an answer. */
-static int64_t ask(struct delivery *d, struct delivery_peer *p, slice words, int64_t answered_at,
-                   bool is_renewal)
+/* Sends the query unless it was just sent, and returns for how long the peer has been silent. A renewal does
+ * not wait for the previous reply, because a round trip may take longer than a reply stays valid. */
+static int64_t query_peer(struct delivery *d, struct delivery_peer *p, slice words, int64_t answered_at,
+                          bool is_renewal)
 {
     const int64_t now = d->loop->now;
     struct asking q;
@@ -242,8 +242,8 @@ static int64_t ask(struct delivery *d, struct delivery_peer *p, slice words, int
 
 /* Writes a question about the stored subject or, if that is empty, about all deny entries. Returns an empty
  * slice if it is too long. */
-static slice question_of(const struct survey *s, const struct account *a, const struct delivery_peer *p,
-                         slice subject, slice stored, uint8_t text[QUESTION_MAX])
+static slice format_query(const struct survey *s, const struct account *a, const struct delivery_peer *p,
+                          slice subject, slice stored, uint8_t text[QUESTION_MAX])
 {
     struct codec_out out = codec_out_on(text, QUESTION_MAX);
     put_number(&out, s->hops + 1);
@@ -257,7 +257,7 @@ static slice question_of(const struct survey *s, const struct account *a, const 
 
 enum reply { REPLY_KNOWN, REPLY_AWAITED, REPLY_OVERDUE };
 
-/* Finds the peer's answer, and asks or renews the question. */
+/* Looks up the peer's cached reply, and sends or renews the query if needed. */
 static enum reply find_answer(struct delivery *d, struct delivery_peer *p, slice words,
                               struct answer_note *found)
 {
@@ -268,7 +268,7 @@ static enum reply find_answer(struct delivery *d, struct delivery_peer *p, slice
     const int64_t now = d->loop->now;
     const int64_t at = load(d, p, ANSWERED, words, found, sizeof *found) ? found->at : INT64_MIN;
     const bool is_valid = at > now - RECEIVERS_VALID_NS && found->forgets == atomic_load(&p->forgets);
-    const int64_t silence = !is_valid || at <= now - RENEW_NS ? ask(d, p, words, at, is_valid) : 0;
+    const int64_t silence = !is_valid || at <= now - RENEW_NS ? query_peer(d, p, words, at, is_valid) : 0;
     return is_valid ? REPLY_KNOWN : silence < OVERDUE_NS ? REPLY_AWAITED : REPLY_OVERDUE;
 }
 
@@ -284,15 +284,15 @@ static bool covers(slice entries, slice stored)
     return false;
 }
 
-/* Lets a queue group's other members go on while this peer is silent. A server that asks this one must then
- * ask about each message, so that this one records the choice for its subject. */
-static void pass_over(struct delivery *d, struct delivery_peer *p, slice words, struct survey *s)
+/* Lets a queue group's other members get messages while this peer is silent. A server that queries this one
+ * must then do so for each message, so that this server records the choice for each subject. */
+static void skip_silent_peer(struct delivery *d, struct delivery_peer *p, slice words, struct survey *s)
 {
     const struct answer_note denial = {.findings = DENIES};
     if (s->stored.len == 0)
         codec_out_put(&s->entries, SLICE_LIT(" >"));
     else
-        save(d, p, RECALLED, after_words(words, NUMBER_WORDS),
+        save(d, p, RECALLED, skip_words(words, NUMBER_WORDS),
              slice_make(&denial, offsetof(struct answer_note, entries)));
 }
 
@@ -306,19 +306,19 @@ void receivers_survey_peer(struct delivery *d, struct account *a, struct deliver
         return;
     }
     if (s->recalls) {
-        const slice words = after_words(question_of(s, a, p, subject, s->stored, text), NUMBER_WORDS);
+        const slice words = skip_words(format_query(s, a, p, subject, s->stored, text), NUMBER_WORDS);
         s->denies = load(d, p, RECALLED, words, &found, sizeof found) && found.findings == DENIES;
         return;
     }
     if (s->hops >= HOPS_MAX)
         return;
-    enum reply reply = find_answer(d, p, question_of(s, a, p, subject, SLICE_EMPTY, text), &found);
-    /* A peer without receivers may get one with any deny entries. */
+    enum reply reply = find_answer(d, p, format_query(s, a, p, subject, SLICE_EMPTY, text), &found);
+    /* A peer that has no receivers now may later get one with any deny entries. */
     if (reply == REPLY_KNOWN && s->stored.len > 0 &&
         (found.findings != TAKES || covers(slice_make(found.entries, found.len), s->stored)))
-        reply = find_answer(d, p, question_of(s, a, p, subject, s->stored, text), &found);
+        reply = find_answer(d, p, format_query(s, a, p, subject, s->stored, text), &found);
     if (reply == REPLY_OVERDUE && s->is_in_group)
-        pass_over(d, p, question_of(s, a, p, subject, s->stored, text), s);
+        skip_silent_peer(d, p, format_query(s, a, p, subject, s->stored, text), s);
     if (reply != REPLY_KNOWN) {
         s->awaits_peer = true;
         s->awaits_member |= s->is_in_group && reply == REPLY_AWAITED;
@@ -384,7 +384,7 @@ static void survey_matches(struct delivery *d, const struct origin *from, struct
         receivers_survey_sub(d, from, a, r->plain[i], subject, s);
     const bool was_in_group = s->is_in_group;
     s->is_in_group = true;
-    /* Every peer with members is asked, because the choice of a member goes by their answers. */
+    /* Every peer with group members is queried, because their replies decide which member is chosen. */
     for (const struct sublist_group *g = r->groups; g < r->groups + r->group_count; g++) {
         for (uint32_t i = 0; i < g->count && !slice_starts(g->queue, SLICE_LIT(PEERS_ONCE)); i++) {
             const struct sub *member = g->members[i];
@@ -445,9 +445,9 @@ bool receivers_have_older_member(struct delivery *d)
 
 /* ---- answers ---- */
 
-slice receivers_account_in(slice words)
+slice receivers_account_of_query(slice words)
 {
-    return after_words(words, QUESTION_WORDS - 1);
+    return skip_words(words, QUESTION_WORDS - 1);
 }
 
 static void survey_for_peer(struct delivery *d, const struct origin *from, struct account *a, slice subject,
@@ -461,8 +461,8 @@ static void survey_for_peer(struct delivery *d, const struct origin *from, struc
         receivers_survey(d, from, a, subject, s);
 }
 
-void receivers_on_question(struct delivery *d, struct delivery_peer *p, const struct origin *from,
-                           struct account *a, slice words)
+void receivers_on_query(struct delivery *d, struct delivery_peer *p, const struct origin *from,
+                        struct account *a, slice words)
 {
     uint8_t entries[NOTE_MAX], text[NOTE_MAX];
     slice rest = words;
@@ -489,7 +489,8 @@ void receivers_on_question(struct delivery *d, struct delivery_peer *p, const st
     put_word(&note, words);
     codec_out_put(&note, codec_out_ok(&s.entries) ? codec_out_slice(&s.entries) : SLICE_LIT(" >"));
     pthread_mutex_lock(&r->lock);
-    if (atomic_load(&r->changes) == changes) { /* Otherwise an outdated answer could follow its FORGET. */
+    /* After a change the reply is dropped, or it could arrive after the FORGET note. */
+    if (atomic_load(&r->changes) == changes) {
         send_note(d, p, codec_out_slice(&note));
         r->has_answered = p->was_answered = true;
     }
@@ -501,7 +502,7 @@ void receivers_on_answer(struct delivery *d, struct delivery_peer *p, slice word
     struct asking q;
     struct answer_note answer = {.at = d->loop->now, .forgets = atomic_load(&p->forgets)};
     answer.findings = (uint16_t)(number_of(next_word(&words)) & (TAKES | DENIES));
-    const size_t listed = after_words(words, QUESTION_WORDS).len;
+    const size_t listed = skip_words(words, QUESTION_WORDS).len;
     const slice entries = slice_from(words, words.len - listed - (listed > 0));
     words.len -= entries.len;
     if (entries.len > sizeof answer.entries || !load(d, p, ASKED, words, &q, sizeof q))
@@ -509,6 +510,6 @@ void receivers_on_answer(struct delivery *d, struct delivery_peer *p, slice word
     answer.len = (uint16_t)entries.len;
     memcpy(answer.entries, slice_ptr(entries), entries.len);
     const slice value = slice_make(&answer, offsetof(struct answer_note, entries) + entries.len);
-    save(d, p, RECALLED, after_words(words, NUMBER_WORDS), value);
+    save(d, p, RECALLED, skip_words(words, NUMBER_WORDS), value);
     save(d, p, ANSWERED, words, value);
 }

@@ -36,18 +36,18 @@
 struct survey {
     /* The subject of the stored message. If it is empty, the survey collects `entries` instead. */
     slice stored;
-    uint64_t seq; /* The message's sequence, so that no answer serves two messages. */
-    /* A number that changes when the subject gets its first subscriber, so that earlier answers end. */
+    uint64_t seq; /* The message's sequence, so that a peer's reply is used for only one message. */
+    /* A number that changes when the subject gets its first subscriber, which invalidates earlier replies. */
     uint64_t since;
     unsigned hops;    /* The number of connections that the survey has crossed. */
     bool recalls;     /* The survey uses the last answer for the stored subject, and asks no peer. */
-    bool is_in_group; /* The survey is at a queue member. */
+    bool is_in_group; /* The survey is visiting a member of a queue group. */
 
-    bool takes;               /* A receiver would get the message. */
-    bool denies;              /* A deny entry would withhold it from a receiver. */
-    bool awaits_peer;         /* A peer has yet to answer. */
-    bool awaits_member;       /* That peer has a queue member, and has been silent for less than a second. */
-    struct codec_out entries; /* Each deny entry follows a space. After an overflow they stand for ">". */
+    bool takes;         /* A receiver would get the message. */
+    bool denies;        /* A deny entry would withhold it from a receiver. */
+    bool awaits_peer;   /* A peer has yet to answer. */
+    bool awaits_member; /* The awaited peer has a queue member, and has been silent for less than a second. */
+    struct codec_out entries; /* Deny entries, each after a space. An overflow stands for ">". */
 };
 
 /* Returns whether the survey must be repeated. One receiver that takes the message is enough, so a silent
@@ -57,11 +57,11 @@ static inline bool survey_is_pending(const struct survey *s)
     return s->awaits_member || (s->awaits_peer && !s->takes);
 }
 
-/* The state of a server. `receivers_free` accepts NULL. */
+/* Creates a server's state for surveys. receivers_free accepts NULL. */
 struct receivers *receivers_new(struct env *);
 void receivers_free(struct receivers *);
 
-/* Returns whether a survey can find a deny entry. */
+/* Returns whether any subscriber here or on a peer may have a deny list, so that a survey is needed. */
 static inline bool receivers_may_deny(const struct delivery *d)
 {
     return atomic_load_explicit(&d->host->has_denials, memory_order_acquire);
@@ -71,7 +71,7 @@ static inline bool receivers_may_deny(const struct delivery *d)
 void receivers_survey(struct delivery *, const struct origin *, struct account *, slice subject,
                       struct survey *);
 
-/* Adds one subscription, or the receivers beyond one connection. */
+/* Adds one subscription, or the receivers beyond one connection, to the survey. */
 void receivers_survey_sub(struct delivery *, const struct origin *, struct account *, const struct sub *,
                           slice subject, struct survey *);
 void receivers_survey_peer(struct delivery *, struct account *, struct delivery_peer *, slice subject,
@@ -81,9 +81,9 @@ void receivers_survey_peer(struct delivery *, struct account *, struct delivery_
 bool receivers_would_withhold(struct delivery *, const struct origin *, const struct sub *,
                               const struct message *);
 
-/* These serve a client with a deny list, so every peer that makes surveys has sent DENIES, or is about to.
- * They return whether another kind of peer subscribes to the subject, and whether one has a route or gateway.
- */
+/* These find peers that cannot reply to surveys: Go servers and earlier releases. The first looks among the
+ * subscribers of the subject, and the second among routes and gateways. Call them only for a client with a
+ * deny list, because only then has every other peer sent DENIES, or is about to. */
 bool receivers_include_older_server(struct delivery *, struct account *, slice subject);
 bool receivers_have_older_member(struct delivery *);
 
@@ -93,23 +93,23 @@ bool receivers_have_older_member(struct delivery *);
  * DENIES in its outbox. */
 void receivers_announce_denials(struct delivery *);
 
-/* Reports that such a client has joined a queue group, or has got its deny list after it had subscribed. The
- * peers that have an answer get FORGET, up to five times a second. */
+/* Reports that a client with a deny list has joined a queue group, or has got its deny list after it had
+ * subscribed. The peers that have an answer get FORGET, up to five times a second. */
 void receivers_changed(struct delivery *);
 
-/* [the connection's loop] A connection joins when other loops may write to it, before it sends any interest.
- * It must leave before it is freed, and may leave without having joined. */
+/* [the connection's loop] Adds a connection to the peers that surveys query. Call it once other loops may
+ * write to it, before it sends interest. It must leave before it is freed, joined or not. */
 void receivers_join(struct delivery *, struct delivery_peer *);
 void receivers_leave(struct delivery_host *, struct delivery_peer *);
 
 /* [the connection's loop] These handle DENIES, FORGET, SURVEY and SURVEYED. `from` is the origin of
  * the peer's messages. `a` is the account of the question, or NULL if this server does not know it. */
-void receivers_on_denies(struct delivery *, struct delivery_peer *);
-void receivers_on_forget(struct delivery *, struct delivery_peer *);
-void receivers_on_question(struct delivery *, struct delivery_peer *, const struct origin *from,
-                           struct account *a, slice words);
+void receivers_on_deny_notice(struct delivery *, struct delivery_peer *);
+void receivers_on_invalidation(struct delivery *, struct delivery_peer *);
+void receivers_on_query(struct delivery *, struct delivery_peer *, const struct origin *from,
+                        struct account *a, slice words);
 void receivers_on_answer(struct delivery *, struct delivery_peer *, slice words);
-/* Returns the ACCOUNT of a question. */
-slice receivers_account_in(slice words);
+/* Returns the ACCOUNT field of a SURVEY note. */
+slice receivers_account_of_query(slice words);
 
 #endif

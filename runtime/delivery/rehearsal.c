@@ -8,9 +8,9 @@
 
 enum { PROBES = 16 };
 
-void rehearsal_report(struct delivery_host *h, const struct rehearsal_finding *f)
+void rehearsal_log_violation(struct delivery_host *h, const struct rehearsal_finding *f)
 {
-    /* The first bytes of the permissions let a user be reported again after most changes of its lists. */
+    /* The start of the permissions is hashed too, so most changes of them get the user reported again. */
     const slice lists = permissions_json(f->permissions), user = slice_first(f->user, 128),
                 parts[] = {f->account->name, slice_first(lists, 256), f->user, f->key, slice_str(f->rule)};
     uint64_t hash = lists.len;

@@ -17,10 +17,10 @@ struct rehearsal_finding {
     slice user;          /* the name or key of the user; may be empty */
     const char *label;   /* names the connection in the log */
     const char *refusal; /* the target and the rule, with the entry to add */
-    slice key;           /* the part of the target that distinguishes two findings with the same rule */
-    const char *rule;    /* the rule alone */
+    slice key;           /* the part of the target that tells two reports with the same rule apart */
+    const char *rule;    /* the violated rule, without the target */
 };
 
-void rehearsal_report(struct delivery_host *, const struct rehearsal_finding *);
+void rehearsal_log_violation(struct delivery_host *, const struct rehearsal_finding *);
 
 #endif

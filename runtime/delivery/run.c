@@ -134,7 +134,7 @@ static size_t offer(struct delivery *d, struct origin *from, struct sub *sub, st
     if (delivery_kind(sub) != DELIVERY_SERVICE)
         return d->ops[delivery_kind(sub)]->take_run(d, from, sub, run);
     for (size_t i = 0; sub_subject(sub).ptr[0] == '*' && i < run.count; i++) {
-        if (is_stray_inbox(sub, run.items[i].subject))
+        if (is_inbox_under_leading_wildcard(sub, run.items[i].subject))
             run.count = i;
     }
     if (run.count == 0)

@@ -45,17 +45,17 @@ bool stamp_is_chosen(const struct share *s, slice subject)
 
 /* ---- messages ---- */
 
-static struct message *unchanged(struct message *m, struct stamped *room)
+static struct message *keep_message(struct message *m, struct stamped *room)
 {
     room->hdr = (struct codec_out){.grow = array_grow_out};
     room->message.body = NULL;
     return m;
 }
 
-static struct message *with_value(struct message *m, slice value, struct stamped *room)
+static struct message *copy_with_stamp(struct message *m, slice value, struct stamped *room)
 {
     slice lines = m->hdr;
-    unchanged(m, room);
+    keep_message(m, room);
     if (value.len == 0 && !stamp_is_in(lines))
         return m;
     const slice status = stamp_take_line(&lines);
@@ -67,19 +67,19 @@ static struct message *with_value(struct message *m, slice value, struct stamped
         return NULL;
     room->message = *m;
     room->message.hdr = codec_out_slice(&room->hdr);
-    room->message.body = NULL; /* A shared body has the old headers. */
+    room->message.body = NULL; /* A shared body would have the old headers, so the copy gets none. */
     message_sizes(&room->message, &room->sizes);
     return &room->message;
 }
 
 struct message *stamp_removed(struct message *m, struct stamped *room)
 {
-    return with_value(m, SLICE_EMPTY, room);
+    return copy_with_stamp(m, SLICE_EMPTY, room);
 }
 
 struct message *stamp_within(struct message *m, size_t limit, struct stamped *room)
 {
-    struct message *plain = message_size(m) > limit ? stamp_removed(m, room) : unchanged(m, room);
+    struct message *plain = message_size(m) > limit ? stamp_removed(m, room) : keep_message(m, room);
     if (plain == NULL || plain == m)
         return m;
     if (slice_eq_str(plain->hdr, "NATS/1.0\r\n\r\n")) {
@@ -90,15 +90,16 @@ struct message *stamp_within(struct message *m, size_t limit, struct stamped *ro
 }
 
 /* A consumer's delivery has two subjects, and subscribers see the stored one. */
-static bool has_chosen_subject(const struct share *s, const struct message *m)
+static bool has_stamped_subject(const struct share *s, const struct message *m)
 {
     return stamp_is_chosen(s, m->subject) || stamp_is_chosen(s, m->shown);
 }
 
-struct message *stamp_published(const struct share *s, struct message *m, const char *value,
-                                struct stamped *room)
+struct message *stamp_client_message(const struct share *s, struct message *m, const char *value,
+                                     struct stamped *room)
 {
-    return with_value(m, value != NULL && has_chosen_subject(s, m) ? slice_str(value) : SLICE_EMPTY, room);
+    return copy_with_stamp(m, value != NULL && has_stamped_subject(s, m) ? slice_str(value) : SLICE_EMPTY,
+                           room);
 }
 
 struct message *stamp_from_leaf(const struct share *s, struct message *m, const char *value,
@@ -109,17 +110,17 @@ struct message *stamp_from_leaf(const struct share *s, struct message *m, const 
                            codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nats-Stream"), &stream);
     if (is_inbox(m->subject) && !is_stored)
         return stamp_removed(m, room);
-    return is_inbox(m->subject) ? unchanged(m, room) : stamp_published(s, m, value, room);
+    return is_inbox(m->subject) ? keep_message(m, room) : stamp_client_message(s, m, value, room);
 }
 
-struct message *stamp_imported(const struct share *s, struct message *m, const struct share *from,
-                               slice before, struct stamped *room)
+struct message *stamp_on_import(const struct share *s, struct message *m, const struct share *from,
+                                slice before, struct stamped *room)
 {
     slice earlier;
-    /* An account with the setting lets no client put the header into an inbox, so it is a stream's. */
+    /* An account with `stamp_publisher` removes clients' headers, so one for an inbox is a stream's. */
     if (is_inbox(m->subject))
-        return stamp_is_on(from) ? unchanged(m, room) : stamp_removed(m, room);
-    if (from == NULL || !has_chosen_subject(s, m))
+        return stamp_is_on(from) ? keep_message(m, room) : stamp_removed(m, room);
+    if (from == NULL || !has_stamped_subject(s, m))
         return stamp_removed(m, room);
     SCOPED_OUT value = {.grow = array_grow_out};
     if ((stamp_is_chosen(from, before) || (m->shown.len > 0 && stamp_is_chosen(from, m->shown))) &&
@@ -131,8 +132,8 @@ struct message *stamp_imported(const struct share *s, struct message *m, const s
     codec_out_put(&value, SLICE_LIT("(account "));
     stamp_put_name(&value, from->name);
     codec_out_byte(&value, ')');
-    unchanged(m, room);
-    struct message *result = codec_out_ok(&value) ? with_value(m, codec_out_slice(&value), room) : NULL;
+    keep_message(m, room);
+    struct message *result = codec_out_ok(&value) ? copy_with_stamp(m, codec_out_slice(&value), room) : NULL;
     return result;
 }
 

@@ -19,7 +19,7 @@ static inline bool stamp_is_on(const struct share *s)
     return s != NULL && s->stamped != NULL;
 }
 
-/* Returns whether the account stamps the subject. It never stamps inboxes and the servers' own subjects. */
+/* Returns whether the subject gets the publisher's header. Inboxes and the servers' own subjects never do. */
 bool stamp_is_chosen(const struct share *, slice subject);
 
 /* A copy of a message with another header block. */
@@ -29,24 +29,24 @@ struct stamped {
     struct message_sizes sizes;
 };
 
-/* These return the message that passes on: `m` itself if it needs no change, its copy in `room`, or NULL on
- * allocation failure. stamp_release must follow in any case. Their subjects must be mapped. */
+/* The next functions return the message to deliver: `m` itself if it needs no change, its copy in `room`, or
+ * NULL on allocation failure. stamp_release must follow in any case. The subject must be mapped already. */
 
-/* For a client's message. `value` is its user's, or NULL. */
-struct message *stamp_published(const struct share *, struct message *m, const char *value,
-                                struct stamped *room);
-/* For a message from a leaf connection. `value` is that of its login, or NULL. What a stream sends to an
- * inbox keeps the header. */
+/* Sets or removes the header of a client's message. `value` names the client's user, or is NULL. */
+struct message *stamp_client_message(const struct share *, struct message *m, const char *value,
+                                     struct stamped *room);
+/* Sets or removes the header of a leaf connection's message. `value` names its login, or is NULL. A stream's
+ * message to an inbox keeps the header. */
 struct message *stamp_from_leaf(const struct share *, struct message *m, const char *value,
                                 struct stamped *room);
-/* For a message that has had the subject `before` in the account `from`. It treats inboxes in the same way.
- */
-struct message *stamp_imported(const struct share *, struct message *m, const struct share *from,
-                               slice before, struct stamped *room);
-/* Removes the header. */
+/* Sets or removes the header of an imported message, which had the subject `before` in the account `from`. A
+ * stream's message to an inbox keeps the header. */
+struct message *stamp_on_import(const struct share *, struct message *m, const struct share *from,
+                                slice before, struct stamped *room);
+/* Returns the message without the publisher's header. */
 struct message *stamp_removed(struct message *m, struct stamped *room);
-/* Removes the header if only it makes the message larger than `limit` bytes. It then also removes a header
- * block that has nothing else. Never returns NULL: after an allocation failure the header stays. */
+/* Removes the publisher's header if the message fits into `limit` bytes only without it. It then also removes
+ * a header block that has nothing else. Never returns NULL: after an allocation failure the header stays. */
 struct message *stamp_within(struct message *m, size_t limit, struct stamped *room);
 
 void stamp_release(struct stamped *room);

@@ -27,7 +27,8 @@ static bool begins_field(slice text, slice name, slice *value)
     return slice_starts(text, SLICE_LIT(":"));
 }
 
-/* MQTT subscribers get Nmqtt-Property as the user property whose name it has in base64. */
+/* Returns whether the text begins the publisher's header, also as an Nmqtt-Property, which MQTT subscribers
+ * get as a user property whose name is in base64. */
 static bool begins_stamp(slice text)
 {
     enum { NAME = sizeof STAMP_HEADER - 1, ENCODED = NAME / 3 * 4 };
@@ -43,7 +44,7 @@ static bool begins_stamp(slice text)
            bytes_equal_folded(slice_make(name, len), SLICE_LIT(STAMP_HEADER));
 }
 
-/* Some readers end a line at a bare CR or LF. */
+/* Some client libraries end a line at a bare CR or LF, so the search does too. */
 bool stamp_is_in(slice hdr)
 {
     for (size_t at = 0; at < hdr.len; at++) {
@@ -65,8 +66,8 @@ slice stamp_take_line(slice *rest)
 
 void stamp_put_lines(struct codec_out *out, slice lines, slice value)
 {
-    /* Only lines that end in CR LF are removed. The guards have read the block already, so no text that they
-     * took for a part of a value may become a header. */
+    /* Only lines that end in CR LF are removed. The permission checks have read the block already, so text
+     * that they took for a part of a value must not become a header. */
     for (slice line; (line = stamp_take_line(&lines)).len > 0;) {
         if (stamp_is_in(line))
             continue;

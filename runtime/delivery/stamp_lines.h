@@ -9,10 +9,10 @@
 
 #define STAMP_HEADER "Midge-Publisher"
 
-/* A longer name gives no stamp. */
+/* A user with a longer name gets no header. */
 enum { STAMP_NAME_MAX = 1024 };
 
-/* Returns whether any reader of headers might find the header in this block, or in these lines. */
+/* Returns whether any client library might find the publisher's header in this block, or in these lines. */
 bool stamp_is_in(slice hdr);
 
 /* Returns the header's value for a user, which the caller frees, or NULL for an empty or too long name. The
@@ -21,11 +21,11 @@ char *stamp_value_new(slice name, const char *remark);
 
 /* Removes the first line from *rest, and returns it without its CR LF. */
 slice stamp_take_line(slice *rest);
-/* Appends the lines up to the first empty one, without the header, and then the header if there is a `value`.
- */
+/* Appends the header lines up to the first empty one, leaving out the publisher's header. Then appends that
+ * header with `value`, unless `value` is empty. */
 void stamp_put_lines(struct codec_out *out, slice lines, slice value);
 
-/* Appends the name, escaped as in a value. */
+/* Appends a user's name, escaped as in the header's value. */
 void stamp_put_name(struct codec_out *out, slice name);
 
 #endif

@@ -12,7 +12,7 @@
 
 /* Returns whether the subject is an inbox that the subscription matches only by a leading "*" before a
  * literal token. */
-static inline bool is_stray_inbox(const struct sub *sub, slice subject)
+static inline bool is_inbox_under_leading_wildcard(const struct sub *sub, slice subject)
 {
     const slice pattern = sub_subject(sub);
     return pattern.ptr[0] == '*' && pattern.len > 2 && slice_starts(subject, SLICE_LIT("_INBOX")) &&

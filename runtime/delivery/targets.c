@@ -33,8 +33,9 @@ bool targets_are_in_headers(slice hdr)
     return false;
 }
 
-/* Grants and OIDC tokens are midge's own, so no program relies on their checks being off. */
-static void set_levels(struct targets_check *c, const struct hardening *h)
+/* Sets how strictly the message is checked. Users with grants or OIDC tokens are always checked, because only
+ * midge has them and no existing program relies on less. */
+static void set_check_levels(struct targets_check *c, const struct hardening *h)
 {
     const bool has_grants = permissions_have_grants(c->permissions),
                has_token = principal_oidc_login(c->principal) != NULL;
@@ -80,7 +81,7 @@ static bool may_schedule(struct targets_check *c, slice hdr)
     const slice target = header_of(hdr, SCHEDULE "Target"), source = header_of(hdr, SCHEDULE "Source");
     const bool administers =
         targets_administers(c, &(struct targets_call){.prefixes = {SLICE_LIT("$JS.API")}});
-    /* Only the default rule judges a source, so that a strict server accepts the schedules that it did. */
+    /* Even a strict server checks a schedule's source by the default rule, so that old schedules pass. */
     const enum targets_level reads = c->reads;
     c->reads = TARGETS_DEFAULT;
     const bool may_copy = source.len == 0 || reads == TARGETS_UNCHECKED ||
@@ -99,7 +100,7 @@ static bool allows_headers(struct targets_check *c, slice hdr)
     return targets_may_reply_on(c, topic, false) && may_schedule(c, hdr);
 }
 
-static bool passes(struct targets_check *c, const struct message *m)
+static bool passes_all_checks(struct targets_check *c, const struct message *m)
 {
     if ((targets_are_in_headers(m->hdr) && !allows_headers(c, m->hdr)) || !passes_rules_of_grants(c, m) ||
         ((c->targets != TARGETS_UNCHECKED || c->reads != TARGETS_UNCHECKED) && !targets_allow_request(c, m)))
@@ -111,7 +112,7 @@ static bool passes(struct targets_check *c, const struct message *m)
     return c->drops_reply;
 }
 
-/* Checks a message that has passed again, by the default rules in the place of those that are off. */
+/* Reports what the default rules, which are turned off, would refuse in a message that has passed. */
 static __attribute__((noinline)) void rehearse(const struct targets_check *real, const struct message *m,
                                                const struct hardening *defaults)
 {
@@ -119,11 +120,11 @@ static __attribute__((noinline)) void rehearse(const struct targets_check *real,
     c.can_wait = c.skips_memo = c.drops_reply = false;
     c.skips_peers = true;
     c.referral = NULL;
-    set_levels(&c, defaults);
-    if ((!passes(&c, m) || c.drops_reply) && !c.is_not_found && !real->drops_reply)
-        rehearsal_report(c.delivery->host,
-                         &(struct rehearsal_finding){c.principal->account, c.permissions, c.user, c.label,
-                                                     c.refusal, c.key, c.refusal + c.target_len});
+    set_check_levels(&c, defaults);
+    if ((!passes_all_checks(&c, m) || c.drops_reply) && !c.is_not_found && !real->drops_reply)
+        rehearsal_log_violation(c.delivery->host, &(struct rehearsal_finding){
+                                                      c.principal->account, c.permissions, c.user, c.label,
+                                                      c.refusal, c.key, c.refusal + c.target_len});
 }
 
 bool targets_allowed(struct targets_check *c, const struct message *m)
@@ -133,16 +134,16 @@ bool targets_allowed(struct targets_check *c, const struct message *m)
     c->permissions = c->principal->perms;
     c->share = account_share(c->principal->account);
     c->subject = m->subject;
-    set_levels(c, c->hardening);
+    set_check_levels(c, c->hardening);
     c->skips_memo = c->hardening->ignore_targets || c->hardening->ignore_reads;
-    if (!passes(c, m))
+    if (!passes_all_checks(c, m))
         return false;
     if (c->skips_memo && c->label != NULL)
         rehearse(c, m, &defaults);
     return true;
 }
 
-struct message targets_put_answer(const struct targets_check *c, uint8_t room[TARGETS_ANSWER_MAX])
+struct message targets_put_api_error(const struct targets_check *c, uint8_t room[TARGETS_ANSWER_MAX])
 {
     char text[TARGETS_REFUSAL_MAX + 64];
     struct codec_out out = codec_out_on(room, TARGETS_ANSWER_MAX);
@@ -171,7 +172,7 @@ void targets_answer_inbox(const struct targets_check *c, slice reply)
     struct message_sizes sizes;
     if (!slice_starts(reply, SLICE_LIT("_INBOX")) || !permissions_receive(c->permissions, reply, SLICE_EMPTY))
         return;
-    struct message answer = targets_put_answer(c, room);
+    struct message answer = targets_put_api_error(c, room);
     answer.subject = reply;
     message_sizes(&answer, &sizes);
     (void)delivery_publish(c->delivery, &(struct origin){.from = FROM_INTERNAL}, c->principal->account,
@@ -195,7 +196,7 @@ bool targets_is_published_dead_letter(const struct message *m)
 bool targets_mark_unchecked(struct message *m, struct unchecked_letter *room)
 {
     slice lines = m->hdr;
-    (void)stamp_take_line(&lines); /* What the version line hides after a bare LF goes with it. */
+    (void)stamp_take_line(&lines); /* The first line is dropped, with any text after a bare LF in it. */
     room->hdr = (struct codec_out){.grow = array_grow_out};
     codec_out_put(&room->hdr, SLICE_LIT("NATS/1.0\r\n" DEAD_LETTER "Unchecked: true\r\n"));
     codec_out_put(&room->hdr, lines);

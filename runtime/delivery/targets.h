@@ -27,13 +27,13 @@ enum { TARGETS_REFUSAL_MAX = 3 * PERMISSIONS_RULE_TEXT };
 /* What `hardening.check_targets` or `check_reads` means for one user. */
 enum targets_level { TARGETS_UNCHECKED, TARGETS_DEFAULT, TARGETS_STRICT };
 
-/* What the guard has read in the body of a request. The screen (jetstream/api/screen.h) marks the request by
- * it, and so does not parse it again. */
+/* What the permission check has parsed from the body of a request. jetstream/api/screen.h uses it to add its
+ * headers without parsing again. */
 enum { TARGETS_DEAD_LETTER_MAX = 1024 };
 struct targets_reading {
     const uint8_t *body; /* identifies the request; NULL: the other fields are not set */
-    bool is_bare;        /* It is a direct get whose reply will not show the stored subject. */
-    bool has_settings;   /* It gives consumers a midge.* setting. */
+    bool is_bare;        /* The request is a direct get whose reply will not show the stored subject. */
+    bool has_settings;   /* The request gives consumers a midge.* setting. */
     bool is_keyed;       /* The dead-letter subject ends in the placeholder of a key. */
     size_t dead_letter_len;
     char dead_letter[TARGETS_DEAD_LETTER_MAX];
@@ -46,9 +46,9 @@ struct targets_reading {
 enum { TARGETS_REFERRAL_MAX = 768 };
 struct targets_referral {
     const struct delivery_peer *to;
-    size_t count, len;                /* of the names in `names`, and of that text */
-    char names[TARGETS_REFERRAL_MAX]; /* for each target PEERS_REFERRED and the subject, between spaces */
-    struct targets_reading reading;   /* accompanies the message in the same way */
+    size_t count, len;                /* the number of names in `names`, and the length of that text */
+    char names[TARGETS_REFERRAL_MAX]; /* PEERS_REFERRED and the subject of each target, between spaces */
+    struct targets_reading reading;   /* what the check has parsed from the request */
 };
 
 /* Empties the referral without clearing its texts. */
@@ -73,13 +73,13 @@ struct targets_check {
     struct targets_referral *referral;
     bool can_wait;  /* The caller can repeat the check later (`must_wait`). */
     int64_t waited; /* the nanoseconds since its first check of this message */
-    /* A message that passes is not checked again, so it uses up a reply subject that it passes on. */
+    /* In the final check of a message, forwarding a received reply subject uses it up. */
     bool is_last;
-    slice user;        /* These two name the publisher for rehearsal.h. */
+    slice user;        /* This and `label` name the publisher in the log. */
     const char *label; /* NULL: nothing is reported. */
 
-    /* targets_allowed sets the other fields. */
-    slice subject; /* of the message */
+    /* Outputs: targets_allowed sets the fields from here on. */
+    slice subject; /* the subject of the message */
     const struct permissions *permissions;
     const struct share *share;          /* may be NULL */
     const struct delivery_peer *sender; /* the peer that has referred the targets, or NULL */
@@ -87,15 +87,15 @@ struct targets_check {
     /* A leaf node's message passes, but without its reply subject. A one-way link carries requests that the
      * leaf node answers itself, and the hub's subscribers must still get them. */
     bool drops_reply;
-    /* The refusal is for now: a peer has yet to tell of its streams (peer_streams.h), or the catalog may be
+    /* The refusal is temporary: a peer has yet to report its streams (peer_streams.h), or the catalog may be
      * about to get a new stream. */
     bool must_wait;
-    bool skips_peers;   /* The check is for the memo or a rehearsal, and uses only this server's knowledge. */
-    bool skips_memo;    /* A rehearsal follows, and the memo must keep only what passes that. */
+    bool skips_peers;   /* The check is only for the reply_memo or a log line, and queries no peer. */
+    bool skips_memo;    /* A stricter check follows (rehearsal.h), and only it may fill the reply_memo. */
     bool is_not_found;  /* The request is refused because its stream does not exist, which is no violation. */
-    bool is_answerable; /* The refused message is a request to the API (targets_put_answer). */
-    const char *reply_type;            /* of that request's JSON reply; NULL: its errors are statuses */
-    slice key;                         /* for rehearsal_finding.key; it points into `refusal` */
+    bool is_answerable; /* The refused message is a request to the API (targets_put_api_error). */
+    const char *reply_type; /* the type of the request's JSON reply; NULL if its errors are statuses */
+    slice key;              /* the part of `refusal` that tells log lines apart */
     char refusal[TARGETS_REFUSAL_MAX]; /* the target and the rule */
     size_t target_len;                 /* the bytes of `refusal` that name the target */
 };
@@ -106,9 +106,9 @@ bool targets_allowed(struct targets_check *c, const struct message *m);
 /* Returns the API error for a refused request with `is_answerable`, without its subject and sizes. It points
  * into `room`. */
 enum { TARGETS_ANSWER_MAX = 6 * TARGETS_REFUSAL_MAX + 256 };
-struct message targets_put_answer(const struct targets_check *c, uint8_t room[TARGETS_ANSWER_MAX]);
-/* Publishes that error in the user's account, if the reply subject is an inbox that the user may subscribe
- * to. */
+struct message targets_put_api_error(const struct targets_check *c, uint8_t room[TARGETS_ANSWER_MAX]);
+/* Publishes the API error for a refused request in the user's account, if the reply subject is an inbox that
+ * the user may subscribe to. */
 void targets_answer_inbox(const struct targets_check *c, slice reply);
 
 /* Returns whether a leaf node's message passes with the targets that its frame refers to this server. If not,
@@ -116,28 +116,28 @@ void targets_answer_inbox(const struct targets_check *c, slice reply);
 bool targets_allow_referred(struct targets_check *c, const struct origin *, const struct message *);
 
 /* Returns whether the user's reads are checked at any level. */
-static inline bool targets_check_reads(const struct hardening *h, const struct principal *p)
+static inline bool targets_reads_are_checked(const struct hardening *h, const struct principal *p)
 {
     return !h->ignore_reads || permissions_have_grants(p->perms) || principal_oidc_login(p) != NULL;
 }
 
 /* ---- messages that need no check ---- */
 
-/* Reply subjects that a connection was last allowed to name, as the pattern `text`>, `text`* or `text`.
- * None of them is reserved, mapped or imported. */
+/* A cache of the reply subjects that a connection was last allowed to name, as the pattern `text`>, `text`*
+ * or `text`. None of them is reserved, mapped or imported. */
 enum { REPLY_MEMO_MAX = 114 };
 struct reply_memo {
-    uint64_t stamp; /* targets_stamp */
+    uint64_t stamp; /* the targets_generation at which the entry was checked */
     uint8_t len;
     char wildcard;     /* '>', '*' or 0 */
-    bool is_own_inbox; /* JetStream may reply there without a further check. */
+    bool is_own_inbox; /* JetStream may reply to these subjects without a further check. */
     /* The kinds of connection (delivery_host.link_kinds) beyond which each subject must still be checked. */
     uint16_t unknown_links;
     uint8_t text[REPLY_MEMO_MAX];
 };
 
 /* Returns a number that grows when the account's imports or mappings, or any stream's subjects, change. */
-static inline uint64_t targets_stamp(const struct delivery *d, const struct share *share)
+static inline uint64_t targets_generation(const struct delivery *d, const struct share *share)
 {
     return share->generation + atomic_load_explicit(&d->host->catalog_changes, memory_order_relaxed);
 }
@@ -147,11 +147,11 @@ static inline bool targets_is_jetstream_subject(slice subject)
     return subject.len > 0 && subject.ptr[0] == '$' && slice_starts(subject, SLICE_LIT("$JS."));
 }
 
-/* Returns whether the memo is current, and has this reply subject. */
-static inline bool targets_memo_has(const struct delivery *d, const struct reply_memo *k,
-                                    const struct share *share, slice reply)
+/* Returns whether the cache of allowed reply subjects is up to date and has this one. */
+static inline bool targets_reply_cache_has(const struct delivery *d, const struct reply_memo *k,
+                                           const struct share *share, slice reply)
 {
-    if (k == NULL || share == NULL || reply.len < k->len || k->stamp != targets_stamp(d, share) ||
+    if (k == NULL || share == NULL || reply.len < k->len || k->stamp != targets_generation(d, share) ||
         !bytes_equal(slice_make(reply.ptr, k->len), slice_make(k->text, k->len)))
         return false;
     const size_t rest = reply.len - k->len;
@@ -172,7 +172,7 @@ static inline bool targets_know_reply(const struct delivery *d, const struct pri
                                       const struct share *share, slice subject, slice reply)
 {
     const struct reply_memo *k = p->reply_memo;
-    return targets_memo_has(d, k, share, reply) &&
+    return targets_reply_cache_has(d, k, share, reply) &&
            (k->is_own_inbox ||
             (!targets_is_jetstream_subject(subject) &&
              (k->unknown_links == 0 ||
@@ -201,7 +201,7 @@ static inline bool targets_asks_for_next(slice data)
     return slice_starts(data, SLICE_LIT("+NXT"));
 }
 
-/* Returns whether the headers may name a target, or claim to be a dead letter's. */
+/* Returns whether the headers may name a subject that the server acts on, or claim a dead letter. */
 bool targets_are_in_headers(slice hdr);
 /* Returns whether the subject is one of those on which servers take replies and acks. */
 bool targets_is_servers_inbox(slice subject);
@@ -214,7 +214,7 @@ enum targets_call_kind {
     TARGETS_CALL_CONSUMER,
     TARGETS_CALL_SNAPSHOT,
     TARGETS_CALL_RESTORE,
-    /* The guard sees these only from a client with a subscribe deny list. */
+    /* The next three kinds are checked only for a client with a subscribe deny list. */
     TARGETS_CALL_DIRECT_GET,
     TARGETS_CALL_GET,
     TARGETS_CALL_PULL,
@@ -227,7 +227,7 @@ struct targets_call {
     slice stream, rest; /* from the subject; `rest` follows the stream's name, and may be empty */
     /* The prefixes under which the user's lists name the API that gets the request. Any may be empty. */
     slice prefixes[3];
-    bool is_local; /* It goes to the JetStream of the user's own account and this server's domain. */
+    bool is_local; /* The request goes to the JetStream of the user's own account and this server's domain. */
     /* The subject only resembles a call, but goes to a leaf connection, whose far end may import the API. */
     bool is_uncertain;
 };
@@ -243,18 +243,18 @@ bool targets_administers(const struct targets_check *, const struct targets_call
 /* Each of these returns whether the user may make the server act on all subjects of the pattern, and
  * otherwise writes the refusal. With `administers`, only deny entries count. */
 bool targets_may_publish(struct targets_check *, const char *what, slice pattern, bool administers);
-/* The same for messages that the server forwards with their stored headers. */
+/* Like targets_may_publish, for messages that the server forwards with their stored headers. */
 bool targets_may_forward(struct targets_check *, const char *what, slice pattern, bool administers);
-/* The same for JetStream's deliveries, which may also go where the user may only subscribe. */
+/* Like targets_may_publish, for JetStream's deliveries, which may go where the user may only subscribe. */
 bool targets_may_deliver(struct targets_check *, const char *what, slice pattern, slice queue,
                          bool administers);
 /* With grants, a consumer may deliver only to the user's inboxes. */
 bool targets_may_consume_on(struct targets_check *, const char *what, slice subject);
-/* The server reads the subjects for the user. With `renames`, it may show their messages under others. */
+/* Returns whether the server may read the pattern for the user. With `renames`, subjects change. */
 bool targets_may_read(struct targets_check *, const char *what, slice pattern, bool renames,
                       bool administers);
-/* Returns whether the subscribe deny list hides no subject of the pattern (permissions_find_hidden), and none
- * is one on which the user may get messages that the list has yet to judge. */
+/* Returns whether the subscribe deny list hides no subject of the pattern (permissions_find_hidden), and the
+ * user could receive no message on them that bypasses that list. */
 bool targets_may_see(struct targets_check *, const char *what, slice pattern, bool renames);
 /* Returns whether only subscribers get what JetStream sends to the subject, and no stream, mapping or import.
  */

@@ -23,7 +23,7 @@ bool targets_refuse(struct targets_check *c, const char *what, slice subject, co
     c->target_len = (size_t)snprintf(c->refusal, sizeof c->refusal, "%s \"%.*s\"", what,
                                      LOG_SLICE(slice_first(subject, PERMISSIONS_RULE_TEXT)));
     memcpy(c->refusal + c->target_len, ": ", 2);
-    /* Each request has another reply subject, but they have the same first token. */
+    /* The key of a reply subject is its first token, because the rest differs for each request. */
     const char *dot = strstr(what, "reply") != NULL ? memchr(c->refusal, '.', c->target_len) : NULL;
     c->key = slice_make(c->refusal, dot != NULL ? (size_t)(dot - c->refusal) : c->target_len);
     va_start(args, rule);
@@ -125,8 +125,8 @@ static bool is_own_inbox(const struct targets_check *c, slice pattern)
            (c->leaf_subject.len > 0 && targets_is_servers_inbox(pattern));
 }
 
-/* Returns whether the subscriber lies in the cluster that has referred the target, and so has checked it. */
-static bool is_of_sender(const struct targets_check *c, const struct sub *s)
+/* Returns whether the subscriber lies in the cluster that has referred the target, and so checked it. */
+static bool is_in_referring_cluster(const struct targets_check *c, const struct sub *s)
 {
     return c->sender != NULL && delivery_is_of_cluster(s, c->sender);
 }
@@ -137,9 +137,10 @@ static bool takes_any_inbox(slice pattern, slice subject)
     return slice_eq_str(pattern, ">") || (subject.ptr[0] == '_' && permissions_begins_with_wildcard(pattern));
 }
 
-/* Returns the verdict of the peers on their subscribers of the subject, as far as the catalog does not show
- * them. */
-static enum peer_verdict ask_peers(const struct targets_check *c, slice subject, bool knows_cluster)
+/* Returns the peers' verdict on whether a stream subscribes to the subject, for those subscribers that the
+ * catalog does not show. */
+static enum peer_verdict query_peers_for_streams(const struct targets_check *c, slice subject,
+                                                 bool knows_cluster)
 {
     struct delivery *d = c->delivery;
     enum peer_verdict verdict = PEER_CLIENTS;
@@ -147,14 +148,14 @@ static enum peer_verdict ask_peers(const struct targets_check *c, slice subject,
     const struct sublist_result *r = delivery_match(d, c->principal->account, subject);
     for (uint32_t i = 0; verdict != PEER_STREAM && i < r->plain_count; i++) {
         const struct sub *s = r->plain[i];
-        if (takes_any_inbox(sub_subject(s), subject) || is_of_sender(c, s))
+        if (takes_any_inbox(sub_subject(s), subject) || is_in_referring_cluster(c, s))
             continue;
         enum peer_verdict one = delivery_kind(s) == DELIVERY_SERVICE ? PEER_UNKNOWN : PEER_CLIENTS;
         if (delivery_kind(s) >= DELIVERY_ROUTE) {
             /* A gateway does not say which of its subscribers lie beyond a leaf connection. */
             const bool is_in_catalog = knows_cluster && !delivery_is_beyond_leaf(s);
             if (!is_in_catalog || ((const struct delivery_peer *)s->target)->kind == DELIVERY_GATEWAY)
-                one = peer_streams_judge(d, c->principal->account, s, c->can_wait);
+                one = peer_streams_check(d, c->principal->account, s, c->can_wait);
             one = is_in_catalog && one == PEER_UNKNOWN ? PEER_CLIENTS : one;
         }
         verdict = one > verdict ? one : verdict;
@@ -175,7 +176,7 @@ static bool may_reach_unknown_stream(const struct targets_check *c, slice subjec
     for (uint32_t i = 0; i < r->plain_count; i++) {
         const struct sub *s = r->plain[i];
         const enum delivery_kind kind = delivery_kind(s);
-        if (takes_any_inbox(sub_subject(s), subject) || is_of_sender(c, s) ||
+        if (takes_any_inbox(sub_subject(s), subject) || is_in_referring_cluster(c, s) ||
             !(delivery_is_beyond_leaf(s) || kind == DELIVERY_SERVICE ||
               (kind == DELIVERY_ROUTE && !knows_cluster)))
             continue;
@@ -187,26 +188,26 @@ static bool may_reach_unknown_stream(const struct targets_check *c, slice subjec
     return found;
 }
 
-static bool are_clients_or_beyond(const struct targets_check *c, struct sub *const *subs, uint32_t count,
-                                  const struct delivery_peer *peer)
+static bool are_local_clients_or_beyond_peer(const struct targets_check *c, struct sub *const *subs,
+                                             uint32_t count, const struct delivery_peer *peer)
 {
     bool are = true;
     for (uint32_t i = 0; are && i < count; i++)
         are = delivery_kind(subs[i]) <= DELIVERY_MQTT || (const void *)subs[i]->target == peer ||
-              is_of_sender(c, subs[i]);
+              is_in_referring_cluster(c, subs[i]);
     return are;
 }
 
 /* Returns whether the request can reach no JetStream except through the peer. */
-static bool goes_only_to(const struct targets_check *c, const struct delivery_peer *peer)
+static bool request_goes_only_to_peer(const struct targets_check *c, const struct delivery_peer *peer)
 {
     struct delivery *d = c->delivery;
     d->depth++;
     const struct sublist_result *r = delivery_match(d, c->principal->account, c->subject);
-    bool does =
-        r->plain_count + r->group_count > 0 && are_clients_or_beyond(c, r->plain, r->plain_count, peer);
+    bool does = r->plain_count + r->group_count > 0 &&
+                are_local_clients_or_beyond_peer(c, r->plain, r->plain_count, peer);
     for (uint32_t i = 0; does && i < r->group_count; i++)
-        does = are_clients_or_beyond(c, r->groups[i].members, r->groups[i].count, peer);
+        does = are_local_clients_or_beyond_peer(c, r->groups[i].members, r->groups[i].count, peer);
     d->depth--;
     return does && !atomic_load_explicit(&d->host->gateways_optimistic, memory_order_relaxed);
 }
@@ -221,11 +222,12 @@ static bool fits_a_frame(slice pattern)
     return true;
 }
 
-/* Adds the target to the referral, and returns whether the peer will check it. */
-static bool refer(const struct targets_check *c, slice pattern, const struct delivery_peer *peer)
+/* Adds the target to those that the peer must check, and returns whether the peer will do so. */
+static bool refer_target_to_peer(const struct targets_check *c, slice pattern,
+                                 const struct delivery_peer *peer)
 {
     struct targets_referral *r = c->referral;
-    if (r == NULL || peer == NULL || !peer->checks_referred || !goes_only_to(c, peer))
+    if (r == NULL || peer == NULL || !peer->checks_referred || !request_goes_only_to_peer(c, peer))
         return false;
     struct codec_out out = codec_out_on(r->names + r->len, sizeof r->names - r->len);
     if (r->count > 0)
@@ -240,31 +242,31 @@ static bool refer(const struct targets_check *c, slice pattern, const struct del
     return true;
 }
 
-/* Only a request to JetStream is refused if nobody can tell, because a responder's replies would stop
- * whenever a client of a Go server listened to them. */
-static const char *taker_elsewhere(struct targets_check *c, slice pattern, bool by_jetstream,
-                                   bool knows_cluster)
+/* Returns what may capture the subject elsewhere, or NULL. If no server can tell, only a request to JetStream
+ * is refused: other replies would stop whenever a Go server's client subscribed to them. */
+static const char *remote_capturer_of(struct targets_check *c, slice pattern, bool by_jetstream,
+                                      bool knows_cluster)
 {
     const struct delivery_peer *only = NULL;
     if (by_jetstream && may_reach_unknown_stream(c, pattern, knows_cluster, &only)) {
         if (!fits_a_frame(pattern))
             return "it is no subject";
-        if (refer(c, pattern, only))
+        if (refer_target_to_peer(c, pattern, only))
             return NULL;
     }
-    const enum peer_verdict verdict = ask_peers(c, pattern, knows_cluster);
+    const enum peer_verdict verdict = query_peers_for_streams(c, pattern, knows_cluster);
     c->must_wait |= verdict == PEER_PENDING && c->can_wait;
-    /* An MQTT client has no referral. It has waited for the verdict when it sent the message, so only the
-     * second check of a will or of a released message meets a pending one. A refusal would lose those. */
+    /* An MQTT client, which has no referral, waited for the verdict when it sent the message, so a verdict is
+     * pending only at the second check of a will or of a released message. A refusal would lose it. */
     return verdict == PEER_STREAM || (verdict == PEER_PENDING && c->referral != NULL) ||
                    (by_jetstream && verdict != PEER_CLIENTS)
                ? "a stream on another server may capture it"
                : NULL;
 }
 
-/* Returns what would take a message on the subject for more than a reply, or NULL. A leaf node checks its own
- * clients, so only the catalog counts for its user. */
-static const char *taker_of(struct targets_check *c, slice pattern, bool by_jetstream)
+/* Returns a text for the stream, mapping or import that would capture a message on the subject, or NULL. A
+ * leaf node checks its own clients, so only the catalog counts for its user. */
+static const char *capturer_of(struct targets_check *c, slice pattern, bool by_jetstream)
 {
     struct delivery_host *h = c->delivery->host;
     if (is_imported(c->share, pattern, false))
@@ -273,7 +275,7 @@ static const char *taker_of(struct targets_check *c, slice pattern, bool by_jets
     if (capture == DELIVERY_CAPTURED)
         return "a stream captures it";
     return !c->skips_peers && (c->leaf_subject.len == 0 || c->sender != NULL)
-               ? taker_elsewhere(c, pattern, by_jetstream, capture == DELIVERY_NOT_CAPTURED)
+               ? remote_capturer_of(c, pattern, by_jetstream, capture == DELIVERY_NOT_CAPTURED)
                : NULL;
 }
 
@@ -293,7 +295,7 @@ static bool may_receive_on(struct targets_check *c, const char *what, slice patt
     if (c->targets == TARGETS_STRICT)
         return !permissions_publish_all(c->permissions, pattern) &&
                targets_refuse(c, what, pattern, TARGETS "it needs an entry in publish or reply_subjects");
-    const char *taker = taker_of(c, pattern, by_jetstream);
+    const char *taker = capturer_of(c, pattern, by_jetstream);
     return taker == NULL ||
            targets_refuse(c, what, pattern, TARGETS "%s, so it needs an entry in publish or reply_subjects",
                           taker);
@@ -338,7 +340,7 @@ bool targets_reach_only_clients(struct targets_check *c, slice subject)
     subject = reply_prefix_strip(subject);
     return subject.len == 0 || slice_starts(subject, SLICE_LIT("_INBOX")) ||
            (subject.ptr[0] != '$' && !api_guard_is_inbox(subject) && codec_subject_is_valid(subject) &&
-            (c->share == NULL || !is_mapped(c->share, subject)) && taker_of(c, subject, true) == NULL);
+            (c->share == NULL || !is_mapped(c->share, subject)) && capturer_of(c, subject, true) == NULL);
 }
 
 bool targets_allow_referred(struct targets_check *c, const struct origin *from, const struct message *m)
@@ -354,7 +356,7 @@ bool targets_allow_referred(struct targets_check *c, const struct origin *from, 
         target = slice_from(from->groups[i], sizeof PEERS_REFERRED - 1);
         taker = !codec_subject_is_valid(target)                   ? "it is no subject"
                 : c->share != NULL && is_mapped(c->share, target) ? "a mapping takes it"
-                                                                  : taker_of(c, target, true);
+                                                                  : capturer_of(c, target, true);
     }
     c->sender = NULL;
     return taker == NULL ||
@@ -363,7 +365,7 @@ bool targets_allow_referred(struct targets_check *c, const struct origin *from, 
 }
 
 /* Stores `text` + `wildcard` in the memo if all its subjects pass as replies, and returns whether they do. */
-static bool note_replies(struct targets_check *c, slice text, char wildcard, uint64_t stamp)
+static bool cache_allowed_replies(struct targets_check *c, slice text, char wildcard, uint64_t stamp)
 {
     struct reply_memo memo = {.stamp = stamp, .len = (uint8_t)text.len, .wildcard = wildcard};
     if (text.len >= sizeof memo.text)
@@ -390,39 +392,39 @@ static bool note_replies(struct targets_check *c, slice text, char wildcard, uin
     return true;
 }
 
-/* Notes the widest pattern around an allowed reply subject. A client's next replies differ only at the end.
- */
+/* Caches the widest allowed pattern around a reply subject, because a client's next reply subjects differ
+ * only at the end. */
 static void remember(struct targets_check *c, slice reply)
 {
     /* The strict rule for pulls differs from that for other requests, under any prefix of the API. */
     const bool needs_inbox = permissions_have_grants(c->permissions);
     if (c->skips_memo || c->share == NULL || reply.ptr[0] == '$' || permissions_reserved_reply(reply) ||
         !codec_subject_is_literal(reply) || (needs_inbox && !is_own_inbox(c, reply)) ||
-        targets_memo_has(c->delivery, c->principal->reply_memo, c->share, reply))
+        targets_reply_cache_has(c->delivery, c->principal->reply_memo, c->share, reply))
         return;
-    const uint64_t stamp = targets_stamp(c->delivery, c->share);
+    const uint64_t stamp = targets_generation(c->delivery, c->share);
     size_t end = 0, tokens = 0;
     for (size_t i = 0; i < reply.len; i++) {
         if (reply.ptr[i] != '.')
             continue;
         end = i + 1;
         if (++tokens <= MEMO_TOKENS && (!needs_inbox || slice_starts(reply, SLICE_LIT("_INBOX"))) &&
-            note_replies(c, slice_first(reply, end), '>', stamp))
+            cache_allowed_replies(c, slice_first(reply, end), '>', stamp))
             return;
     }
-    if (end == 0 || needs_inbox || !note_replies(c, slice_first(reply, end), '*', stamp))
-        (void)note_replies(c, reply, 0, stamp); /* Without a memo, the next reply is checked again. */
+    if (end == 0 || needs_inbox || !cache_allowed_replies(c, slice_first(reply, end), '*', stamp))
+        (void)cache_allowed_replies(c, reply, 0, stamp); /* A failure costs one more check. */
 }
 
-/* A router passes on the reply subject of a request that it may answer, or an inbox that it has received. */
-static bool is_passed_on(struct targets_check *c, slice reply, bool by_jetstream)
+/* Returns whether the user forwards a received reply subject: one that it may respond to, or an inbox. */
+static bool is_forwarded_reply(struct targets_check *c, slice reply, bool by_jetstream)
 {
     struct outbox *o = &c->conn->out;
     const int64_t now = c->conn->loop->now;
     return slice_eq(reply, c->subject) || principal_may_respond(c->principal, o, reply, now, false) ||
            (slice_starts(reply, SLICE_LIT("_INBOX")) &&
             principal_may_forward(c->principal, o, reply, now, false) &&
-            taker_of(c, reply, by_jetstream) == NULL &&
+            capturer_of(c, reply, by_jetstream) == NULL &&
             principal_may_forward(c->principal, o, reply, now, c->is_last));
 }
 
@@ -431,12 +433,13 @@ bool targets_may_reply_on(struct targets_check *c, slice reply, bool by_jetstrea
     if (reply.len == 0)
         return true;
     if (c->targets != TARGETS_UNCHECKED) {
-        if (c->targets == TARGETS_DEFAULT && !is_own_inbox(c, reply) && is_passed_on(c, reply, by_jetstream))
+        if (c->targets == TARGETS_DEFAULT && !is_own_inbox(c, reply) &&
+            is_forwarded_reply(c, reply, by_jetstream))
             return true;
         const struct reply_memo *k = c->principal->reply_memo;
-        if (!by_jetstream && targets_memo_has(c->delivery, k, c->share, reply) &&
-            (c->skips_peers ||
-             ask_peers(c, reply, (k->unknown_links & 1u << DELIVERY_ROUTE) == 0) <= PEER_UNKNOWN))
+        if (!by_jetstream && targets_reply_cache_has(c->delivery, k, c->share, reply) &&
+            (c->skips_peers || query_peers_for_streams(
+                                   c, reply, (k->unknown_links & 1u << DELIVERY_ROUTE) == 0) <= PEER_UNKNOWN))
             return true;
         if (!may_receive_on(c, "reply", reply, SLICE_EMPTY, by_jetstream, false))
             return false;
@@ -474,7 +477,7 @@ static bool may_subscribe_to_all(const struct permissions *p, slice pattern)
 
 /* Returns whether the pattern takes replies that the user may not read. Libraries put a random token after
  * the prefix of an inbox, so a leading wildcard reaches them only if another wildcard follows. */
-static bool takes_foreign_replies(const struct targets_check *c, slice pattern)
+static bool matches_others_replies(const struct targets_check *c, slice pattern)
 {
     char text[SUBJECT_MAX];
     struct codec_out inboxes = codec_out_on(text, sizeof text);
@@ -493,7 +496,7 @@ bool targets_may_read(struct targets_check *c, const char *what, slice pattern, 
                       bool administers)
 {
     const struct permissions *p = c->permissions;
-    if (takes_foreign_replies(c, pattern))
+    if (matches_others_replies(c, pattern))
         return targets_refuse(c, what, pattern,
                               READS
                               "it includes inboxes, so it needs an entry in subscribe for that prefix of "

@@ -97,7 +97,7 @@ void http_refuse(struct client *c, struct http_response r, const char *format, .
 
 /* ---- senders that may have gone ---- */
 
-/* A sender that has closed its socket looks like one that has only shut its side down, and a parked
+/* A sender that has closed its socket looks like one that has only shut down its side, and a parked
  * connection sees no reset. Only a write tells them apart, so the response begins early, byte by byte. */
 static void on_probe(void *client)
 {
@@ -118,8 +118,8 @@ static void park_until_response(struct client *c)
     net_arm(c->conn.loop, &h->probe, c->conn.loop->now + PROBE_NS, on_probe, c);
 }
 
-/* A request that still waits for its rate limit ends with its sender. */
-static bool outlasts_input(struct client *c)
+/* A request that still waits for its rate limit is dropped when its sender's input ends. */
+static bool stays_open_after_eof(struct client *c)
 {
     struct http *h = http_of(c);
     if (h->phase != HTTP_WAITING || !h->was_charged)
@@ -157,7 +157,7 @@ static void log_in(struct client *c, slice authorization)
     free(room);
 }
 
-/* A proxy lets other people try theirs, so the time of the comparison must not tell how much was equal. */
+/* The comparison takes constant time, because a proxy may send other people's guesses here. */
 static bool has_same_credentials(const struct http *h, slice authorization)
 {
     return h->authorization_len == authorization.len &&
@@ -256,7 +256,7 @@ static size_t on_bytes(struct client *c, slice all)
             read_head(c, &in);
         if (h->phase == HTTP_BODY)
             read_body(c, &in);
-        /* A close has freed the input. */
+        /* Closing the connection has freed the input. */
         if (h->phase == HTTP_HEAD || h->phase == HTTP_BODY || c->conn.closing)
             break;
         in = skip_line_breaks(h, in);
@@ -268,7 +268,7 @@ static size_t on_bytes(struct client *c, slice all)
     return all.len - in.len;
 }
 
-/* ---- the client's life ---- */
+/* ---- the client's lifecycle ---- */
 
 static void on_login(struct client *c)
 {
@@ -317,23 +317,23 @@ static void last_words(struct client *c, enum close_reason why)
     net_disarm(c->conn.loop, &h->timer);
     net_disarm(c->conn.loop, &h->probe);
     if (status != 0) {
-        /* A message that waits may have been published, so its sender must try again. */
+        /* The outcome of a message that waits for its reply is unknown, so its sender must retry. */
         const struct http_response r = {.status = h->phase == HTTP_WAITING ? 503 : status, .closes = true};
         http_write_error(c, r, h->error[0] != '\0' ? h->error : close_reason_text(why));
         h->has_unread_input = h->phase != HTTP_WAITING;
     }
-    if (h->phase == HTTP_BODY) { /* The memory budget may have closed the sender, and needs the room now. */
+    if (h->phase == HTTP_BODY) { /* A lack of memory may have caused the close, so free the body now. */
         free(h->message.ptr);
         h->message = (struct codec_out){.grow = array_grow_out};
     }
     h->phase = HTTP_IDLE;
     if (h->unread.len > 0)
-        websocket_take_back(h->listener, &c->conn, h->unread);
+        websocket_take_back_socket(h->listener, &c->conn, h->unread);
     else if (h->has_unread_input)
         websocket_drain(h->listener, &c->conn);
 }
 
-static void on_leaving(struct client *c, enum close_reason)
+static void on_client_closing(struct client *c, enum close_reason)
 {
     http_close_inbox(c);
 }
@@ -353,10 +353,10 @@ void http_accept(struct client_host *host, const struct websocket_upgrade_host *
     static const struct client_speech speech = {.bytes = on_bytes,
                                                 .let_in = on_login,
                                                 .error = on_error,
-                                                .outlasts_input = outlasts_input,
+                                                .outlasts_input = stays_open_after_eof,
                                                 .has_open_request = has_open_request,
                                                 .last_words = last_words,
-                                                .leaving = on_leaving,
+                                                .leaving = on_client_closing,
                                                 .free = on_free};
     struct client *c = client_new();
     if (!websocket_hand_over(d, r, &c->conn, &client_handler, client_settings(host)->max_pending)) {

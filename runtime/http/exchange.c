@@ -14,9 +14,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The time between attempts to publish a message that nobody has taken. */
+/* The time between attempts to publish a message that has had no receiver. */
 #define RETRY_NS (NS_PER_SECOND / 20)
-/* The time after which other servers have told this one of a stream that was just created. */
+/* The time within which this server learns of a stream that was just created elsewhere. */
 #define SPREAD_NS (NS_PER_SECOND / 4)
 
 enum { INBOX_RANDOM = 15, INBOX_TOKEN = INBOX_RANDOM / 3 * 4, INBOX_MESSAGES = 64 };
@@ -28,12 +28,12 @@ struct http_inbox {
     struct client *client;
     struct account *account; /* a reference */
     struct sub *sub;
-    size_t own_len;    /* of the user's inbox prefix, with which `subject` begins */
-    size_t prefix_len; /* of "PREFIX.<random>." */
+    size_t own_len;    /* the length of the user's inbox prefix, with which `subject` begins */
+    size_t prefix_len; /* the length of "PREFIX.<random>." */
     char subject[];
 };
 
-/* The result is valid until the next call. */
+/* Returns the request's reply subject, which is valid until the next call. */
 static slice reply_subject(const struct http *h)
 {
     struct http_inbox *inbox = h->inbox;
@@ -80,7 +80,7 @@ static int64_t unknown_stream_deadline(const struct client *c)
     return is_current != NULL && !atomic_load(is_current) ? INT64_MAX : http_of(c)->began + SPREAD_NS;
 }
 
-/* Arranges another attempt, unless that would be after `until`. Nobody has got the message so far. */
+/* Schedules another publish of a message without a receiver. Returns false if that would be after `until`. */
 static bool retries(struct client *c, int64_t until)
 {
     struct http *h = http_of(c);
@@ -174,7 +174,7 @@ static int status_of_error(const struct ack_error *e)
     }
 }
 
-/* A subscriber beside the stream may reply too, so all that is no PubAck is ignored. */
+/* Handles a reply to a publish. A plain subscriber may reply too, so anything but a PubAck is ignored. */
 static void on_ack(struct client *c, slice text)
 {
     struct pub_ack ack = {};
@@ -267,7 +267,7 @@ void http_close_inbox(struct client *c)
 
 /* Returns whether the servers themselves serve the subject. The keys and chunks of a bucket in another domain
  * are data, although their subjects begin with "$JS.". */
-static bool is_of_servers(void *, struct account *, slice subject)
+static bool is_served_by_servers(void *, struct account *, slice subject)
 {
     static const char *const first_tokens[] = {"$SYS", "$MQTT", "$NRG", "$JSC", "_GR_", "$GR", "_R_"};
     slice rest = subject, first;
@@ -289,8 +289,8 @@ static bool is_allowed(struct client *c, struct message *m)
     struct http *h = http_of(c);
     const struct http_response forbidden = {.status = 403};
     h->error[0] = '\0';
-    if (is_of_servers(NULL, NULL, subject_of(h)) ||
-        api_guard_leads_to(client_delivery(c), client_account(c), m->subject, is_of_servers, NULL))
+    if (is_served_by_servers(NULL, NULL, subject_of(h)) ||
+        api_guard_leads_to(client_delivery(c), client_account(c), m->subject, is_served_by_servers, NULL))
         http_refuse(c, forbidden, "\"%.*s\" leads to the JetStream API, $SYS or $MQTT, which HTTP cannot use",
                     LOG_SLICE(subject_of(h)));
     else if (!client_may_publish_message(c, m))
@@ -314,7 +314,7 @@ static bool is_within_rate(struct client *c)
     const int64_t until = c->conn.pause_timer.at;
     if (until < deadline_of(h))
         net_arm(l, &h->timer, until, attempt, c);
-    else /* Only the end of the client gives its reservation back. */
+    else /* Only closing the client releases its reservation of the rate limit. */
         http_refuse(c, (struct http_response){.status = 429, .retry_ns = until - l->now, .closes = true},
                     "the rate limit of the user or its account is reached");
     return false;

@@ -40,7 +40,7 @@ static slice prefix_of(slice entry)
     return last == '*' ? slice_first(entry, entry.len - 1) : last == '-' ? entry : SLICE_EMPTY;
 }
 
-const char *http_headers_objection_to_passing(slice entry)
+const char *http_headers_check_passed_entry(slice entry)
 {
     static const char *const credentials[] = {"Authorization", "Proxy-Authorization", "Cookie"};
     static const char *const own_prefixes[] = {"Midge-", "Nmqtt-", "Nats-Trace-", "Nats-Request-Info"};
@@ -63,10 +63,10 @@ const char *http_headers_objection_to_passing(slice entry)
                                                    : NULL;
 }
 
-const char *http_headers_objection_to_id(slice name)
+const char *http_headers_check_id_entry(slice name)
 {
     return prefix_of(name).len > 0 ? "is a prefix, but each header must be named"
-                                   : http_headers_objection_to_passing(name);
+                                   : http_headers_check_passed_entry(name);
 }
 
 /* Returns how the configuration spells the name or its prefix, or an empty slice if the header is dropped. */
@@ -124,8 +124,8 @@ static slice unquoted(slice key)
     return is_quoted ? slice_make(key.ptr + 1, key.len - 2) : key;
 }
 
-/* Sets *to, and returns NULL, unless the header is empty or repeated. */
-static const char *keep_once(slice *to, slice value)
+/* Stores the value in *to and returns NULL, or an error text if the header is empty or repeated. */
+static const char *store_unique_header(slice *to, slice value)
 {
     if (to->len > 0 || value.len == 0)
         return "a header that identifies the event is empty, or stands twice";
@@ -136,15 +136,15 @@ static const char *keep_once(slice *to, slice value)
 /* Notes what a header says about the event's identity. Returns NULL, or the cause of a refusal. */
 static const char *read_identity(struct http_headers *h, size_t rank, slice name, slice value)
 {
-    const char *cause = is(name, CLOUD_EVENT_PREFIX "id")       ? keep_once(&h->event_id, value)
-                        : is(name, CLOUD_EVENT_PREFIX "source") ? keep_once(&h->event_source, value)
+    const char *cause = is(name, CLOUD_EVENT_PREFIX "id")       ? store_unique_header(&h->event_id, value)
+                        : is(name, CLOUD_EVENT_PREFIX "source") ? store_unique_header(&h->event_source, value)
                                                                 : NULL;
     if (cause != NULL || rank == 0 || (h->key_rank != 0 && rank > h->key_rank))
         return cause;
     if (rank != h->key_rank)
         h->key = SLICE_EMPTY;
     h->key_rank = rank;
-    return keep_once(&h->key, unquoted(value));
+    return store_unique_header(&h->key, unquoted(value));
 }
 
 const char *http_headers_read(struct http_headers *h, const struct websocket_settings *s, slice name,
@@ -166,7 +166,7 @@ const char *http_headers_read(struct http_headers *h, const struct websocket_set
         return "the request has more than one Content-Type";
     h->has_type |= is_type;
     if (spelling.len > 0 && is(name, "Nats-Msg-Id"))
-        return keep_once(&h->own_id, unquoted(value));
+        return store_unique_header(&h->own_id, unquoted(value));
     if (spelling.len > 0) {
         put_name(h, spelling, name, message);
         put_value(value, message);
@@ -175,7 +175,7 @@ const char *http_headers_read(struct http_headers *h, const struct websocket_set
 }
 
 /* Writes a digest of the parts. Their lengths are included, so that no other parts give the same bytes. */
-static void write_scope(const slice *parts, size_t count, uint8_t text[SCOPE_TEXT])
+static void write_scope_digest(const slice *parts, size_t count, uint8_t text[SCOPE_TEXT])
 {
     crypto_generichash_state state;
     uint8_t digest[SCOPE_BYTES];
@@ -204,7 +204,7 @@ void http_headers_end(struct http_headers *h, slice account, slice user, size_t 
         const slice parts[] = {account, user, slice_make(message->ptr, subject_len),
                                is_cloud_event ? h->event_source : SLICE_EMPTY};
         uint8_t scope[SCOPE_TEXT];
-        write_scope(parts, countof(parts), scope);
+        write_scope_digest(parts, countof(parts), scope);
         put_name(h, name, name, message);
         codec_out_put(message, slice_make(scope, sizeof scope));
         codec_out_byte(message, ':');

@@ -8,10 +8,10 @@
 
 #include <midge/memory.h>
 
-/* These return NULL if an entry may stand in http_publish_headers, or in http_publish_id_headers. Otherwise
- * they return the cause. */
-const char *http_headers_objection_to_passing(slice entry);
-const char *http_headers_objection_to_id(slice name);
+/* These validate an entry of http_publish_headers and of http_publish_id_headers. They return NULL, or why it
+ * is invalid. */
+const char *http_headers_check_passed_entry(slice entry);
+const char *http_headers_check_id_entry(slice name);
 
 /* Returns whether the text has no control character other than a tab. */
 bool http_is_plain_text(slice text);
@@ -22,12 +22,12 @@ struct http_headers {
     bool has_type;
     slice own_id;                 /* the sender's Nats-Msg-Id, if the configuration passes that on */
     slice key;                    /* identifies the event among those of its sender and subject */
-    size_t key_rank;              /* The header with the lowest rank gives the key. */
-    slice event_id, event_source; /* of a CloudEvent */
+    size_t key_rank;              /* The rank of the header that gave `key`. The lowest rank wins. */
+    slice event_id, event_source; /* the ID and the source of a CloudEvent */
 };
 
-/* Reads one header of a request, and appends it to `message` if that keeps it. Returns NULL, or the cause of
- * a refusal with *status. */
+/* Reads one header of a request, and appends it to `message` if the settings pass it on. Returns NULL, or the
+ * cause of a refusal with *status. */
 const char *http_headers_read(struct http_headers *, const struct websocket_settings *, slice name,
                               slice value, struct codec_out *message, int *status);
 

@@ -27,7 +27,7 @@ struct http {
     struct codec_out message; /* the subject, the header block and the body */
     struct net_timer timer;   /* the deadline of the phase, or the next attempt to publish */
     int64_t began;            /* when the request was complete */
-    uint64_t number;          /* of the request, which is the last token of its reply subject */
+    uint64_t number;          /* the request's number, which is the last token of its reply subject */
     bool was_charged;         /* The request has passed the rate limit. */
     bool has_stream;          /* This server knows a stream that takes the subject. */
     bool has_parked;          /* Later requests, or the end of the input, stay unread until the response. */
@@ -37,7 +37,7 @@ struct http {
     char *authorization;      /* what the client has logged in with; NULL before the login */
     size_t authorization_len;
     char *user;   /* the user in `authorization`, which names the sender if its login has no verified name */
-    slice unread; /* While the client closes: the input with which the listener goes on. */
+    slice unread; /* While the client closes: the unread input, which the listener parses next. */
     bool has_unread_input;
     char error[HTTP_CAUSE_MAX]; /* the text of the last -ERR that a NATS client would have got */
 };
@@ -60,7 +60,7 @@ bool http_write_probe(struct client *c);
 /* Writes {"error":{"code":STATUS,"description":CAUSE}} as the body of `r`. */
 void http_write_error(struct client *c, struct http_response r, const char *cause);
 
-/* connection.c. Both end the open request: the client goes on with the next one, or closes. */
+/* connection.c: these two respond to the open request. The client then reads the next one, or closes. */
 void http_answer(struct client *c, struct http_response r);
 [[gnu::format(printf, 3, 4)]] void http_refuse(struct client *c, struct http_response r, const char *format,
                                                ...);

@@ -15,7 +15,7 @@ struct reading {
     bool has_host, has_authorization;
 };
 
-/* Keeps the first refusal. */
+/* Records a refusal with this status, unless the request has one already. */
 static void refuse(struct reading *at, int status, const char *cause)
 {
     if (at->r.refusal != 0)
@@ -88,7 +88,7 @@ static void read_query(struct reading *at, slice query)
     }
 }
 
-static void read_start(struct reading *at, const struct codec_http_start *start)
+static void read_request_line(struct reading *at, const struct codec_http_start *start)
 {
     const bool is_path = slice_starts(start->target, SLICE_LIT("/"));
     const struct url url = url_read(start->target, is_path ? URL_TARGET : URL_REFERENCE);
@@ -100,7 +100,7 @@ static void read_start(struct reading *at, const struct codec_http_start *start)
 
 /* ---- headers ---- */
 
-static void expect_once(struct reading *at, bool *has, const char *cause)
+static void refuse_repeated_header(struct reading *at, bool *has, const char *cause)
 {
     if (*has)
         refuse(at, 400, cause);
@@ -111,7 +111,7 @@ static void read_header(struct reading *at, const struct codec_http_header *h)
 {
     int status;
     if (h->id == CODEC_HTTP_HOST) {
-        expect_once(at, &at->has_host, "the request has more than one Host");
+        refuse_repeated_header(at, &at->has_host, "the request has more than one Host");
         at->host = h->value;
     }
     if (h->id == CODEC_HTTP_ORIGIN && at->origin.len == 0)
@@ -119,7 +119,7 @@ static void read_header(struct reading *at, const struct codec_http_header *h)
     if (is(h->name, "Expect"))
         at->r.expects_continue = is(h->value, "100-continue") && !at->r.is_version_10;
     if (h->id == CODEC_HTTP_AUTHORIZATION) {
-        expect_once(at, &at->has_authorization, "the request has more than one Authorization");
+        refuse_repeated_header(at, &at->has_authorization, "the request has more than one Authorization");
         at->r.authorization = h->value;
     }
     const char *cause =
@@ -149,7 +149,7 @@ struct http_request http_request_read(struct codec_http *parser, slice head, con
     codec_http_init(parser, CODEC_HTTP_REQUESTS);
     while ((rc = codec_http_next(parser, &head, &e)) == CODEC_EVENT && e.kind != CODEC_HTTP_END) {
         if (e.kind == CODEC_HTTP_REQUEST)
-            read_start(&at, &e.start);
+            read_request_line(&at, &e.start);
         else
             read_header(&at, &e.header);
     }

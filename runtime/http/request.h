@@ -27,17 +27,17 @@ struct http_rules {
 
 struct http_request {
     int refusal;       /* an HTTP status; 0: the head is acceptable */
-    const char *cause; /* of the refusal; a static text */
-    bool is_post;      /* Otherwise the request is the listener's, and no other member has a meaning. */
+    const char *cause; /* the reason for the refusal; a static text */
+    bool is_post; /* If this is false, the listener handles the request, and no other member has a meaning. */
     bool expects_continue, keeps_alive, is_version_10;
-    bool wants_no_body; /* in the response to a success */
+    bool wants_no_body; /* The response to a success has no body. */
     enum http_mode mode;
     int64_t timeout;     /* ns for which the server waits for the PubAck or the reply */
-    uint64_t length;     /* of the body; 0 if it is chunked */
+    uint64_t length;     /* the length of the body; 0 if it is chunked */
     slice authorization; /* points into the head */
     struct http_headers headers;
     size_t subject_len;
-    size_t hdr_len; /* The caller sets it after http_headers_end. */
+    size_t hdr_len; /* The length of the message's headers, which the caller sets after http_headers_end. */
 };
 
 /* Parses a complete head, after which `parser` can go on with the body. Appends the subject and then the

@@ -103,8 +103,8 @@ struct claim_account_limits {
 
 /* A signing key of an account. A key without a scope may sign whatever the account's own key may. */
 struct claim_signer {
-    slice key;        /* its ID (nkey_text.h), by which JWTs name it */
-    slice public_key; /* as the account lists it */
+    slice key;        /* the key's ID (nkey_text.h), by which JWTs name it */
+    slice public_key; /* the key as the account lists it */
     bool scoped;
     slice scope; /* the scope's JSON; a change in it disconnects the key's users */
     slice role;

@@ -57,7 +57,7 @@ static bool fail_json(char err[JWT_ERROR_MAX], const struct codec_json_error *er
 struct chunks {
     slice header, payload, sig;
     slice signed_v2;
-    enum nkey_alg alg; /* that the header names */
+    enum nkey_alg alg; /* the algorithm that the header names */
     bool old;          /* The header names "ed25519", the algorithm of version 1 JWTs. */
 };
 
@@ -500,7 +500,7 @@ static bool check_signer(const struct jwt *t, const struct chunks *c, bool gener
             fail(err, "claim failed V2 signature verification"));
 }
 
-/* Parses a JWT. With `known`, check_signer has accepted it earlier. */
+/* Parses a JWT. `known` says that check_signer has accepted this JWT earlier. */
 static struct jwt *read_token(slice text, bool generic, bool known, char err[JWT_ERROR_MAX])
 {
     struct chunks c = {};
@@ -822,7 +822,7 @@ bool jwt_write_as(struct codec_out *out, const struct jwt_head *head, slice nats
         put_base64(out, codec_out_slice(&claims));
     const slice sig =
         ok && codec_out_ok(&claims) && codec_out_ok(out)
-            ? nkey_sign_as(seed, NKEY_FOR_JWT, slice_make(out->ptr + from, out->len - from), sig_room)
+            ? nkey_sign_for(seed, NKEY_FOR_JWT, slice_make(out->ptr + from, out->len - from), sig_room)
             : SLICE_EMPTY;
     free(json);
     codec_out_byte(out, '.');

@@ -53,7 +53,7 @@ struct jwt {
     int version;
     uint8_t hash[JWT_HASH];        /* SHA-256 of the text */
     slice header, json, signature; /* the parts of the text, of which `json` is decoded; empty if unsigned */
-    unsigned algorithms;           /* the set that its header and signature need */
+    unsigned algorithms;           /* the set of algorithms that the header and the signature use */
     slice audience, id, issuer, name, subject;
     /* The subject's public key, and its ID. An account may have replaced the key that `subject` names. */
     slice key, key_id;
@@ -79,7 +79,7 @@ struct jwt *jwt_read_generic(slice text, char err[JWT_ERROR_MAX]);
 
 /* Returns whether this public key has signed the JWT. The first call for an ML-DSA signature verifies it. */
 bool jwt_is_signed_by(const struct jwt *t, slice public_key);
-/* Returns the account's signing key with this ID, or NULL. Of two entries for one key, a scope counts. */
+/* Returns the account's signing key with this ID, or NULL. Of two entries for it, a scoped one wins. */
 const struct claim_signer *jwt_signer(const struct jwt *account, slice id);
 
 /* Creates unsigned account claims without limits, which stand in for the system account until its JWT is
@@ -136,7 +136,7 @@ struct jwt_head {
  * object. Returns false if allocation or signing fails. The caller must also check codec_out_ok(out). */
 bool jwt_write(struct codec_out *out, const struct jwt_head *head, slice nats, enum codec_nkey_kind kind,
                const uint8_t seed[CODEC_NKEY_KEY]);
-/* Does the same with a seed of any algorithm. */
+/* Like jwt_write, with a seed of any algorithm. */
 bool jwt_write_as(struct codec_out *out, const struct jwt_head *head, slice nats,
                   const struct nkey_seed *seed);
 

@@ -75,7 +75,7 @@ EVP_PKEY *nkey_generate(const char *algorithm, slice seed)
     return ok ? pkey : NULL;
 }
 
-static EVP_PKEY *ml_dsa_of(const struct nkey_seed *seed)
+static EVP_PKEY *ml_dsa_key_from_seed(const struct nkey_seed *seed)
 {
     return nkey_generate(nkey_alg_name(seed->alg), slice_make(seed->secret, sizeof seed->secret));
 }
@@ -85,7 +85,7 @@ bool nkey_derive(const struct nkey_seed *seed, struct nkey_public *key)
     *key = (struct nkey_public){seed->kind, seed->alg, nkey_raw_size(seed->alg), {}};
     if (seed->alg == NKEY_CLASSICAL)
         return nkey_public_of_seed(seed->secret, key->raw);
-    EVP_PKEY *pkey = ml_dsa_of(seed);
+    EVP_PKEY *pkey = ml_dsa_key_from_seed(seed);
     const bool ok = pkey != NULL && EVP_PKEY_get_raw_public_key(pkey, key->raw, &key->len) == 1;
     EVP_PKEY_free(pkey);
     ERR_clear_error();
@@ -99,14 +99,14 @@ slice nkey_public_text(const struct nkey_seed *seed, char room[NKEY_TEXT_MAX])
     return ok ? nkey_write_public(&key, room) : SLICE_EMPTY;
 }
 
-slice nkey_sign_as(const struct nkey_seed *seed, enum nkey_purpose purpose, slice message,
-                   uint8_t room[NKEY_SIG_MAX])
+slice nkey_sign_for(const struct nkey_seed *seed, enum nkey_purpose purpose, slice message,
+                    uint8_t room[NKEY_SIG_MAX])
 {
     if (seed->alg == NKEY_CLASSICAL)
         return nkey_sign(seed->secret, message, room) ? slice_make(room, NKEY_SIG) : SLICE_EMPTY;
     const OSSL_PARAM params[] = {context_of(purpose), OSSL_PARAM_construct_end()};
     size_t len = NKEY_SIG_MAX;
-    EVP_PKEY *pkey = ml_dsa_of(seed);
+    EVP_PKEY *pkey = ml_dsa_key_from_seed(seed);
     EVP_MD_CTX *ctx = pkey == NULL ? NULL : EVP_MD_CTX_new();
     const bool ok = ctx != NULL && EVP_DigestSignInit_ex(ctx, NULL, NULL, NULL, NULL, pkey, params) == 1 &&
                     EVP_DigestSign(ctx, room, &len, slice_ptr(message), message.len) == 1;

@@ -12,7 +12,7 @@ enum { LETTER_P = 15, LETTER_Q = 16, LETTER_S = 18 };
 static const struct {
     const char *name, *hash;
     uint8_t letter;
-    uint32_t digit; /* the letter's value in base32 */
+    uint32_t digit; /* the base32 value of the algorithm's letter */
     size_t raw, digest;
 } algs[NKEY_ALGS] = {
     [NKEY_CLASSICAL] = {.name = "ed25519", .raw = CODEC_NKEY_KEY},
@@ -41,8 +41,8 @@ size_t nkey_raw_size(enum nkey_alg alg)
     return algs[alg].raw;
 }
 
-/* Returns the 20 bits of the four letters. */
-static uint32_t letters_of(enum codec_nkey_kind kind, enum nkey_alg alg)
+/* Returns the 20 bits that base32 writes as the first four letters of a post-quantum key. */
+static uint32_t prefix_bits(enum codec_nkey_kind kind, enum nkey_alg alg)
 {
     return (uint32_t)kind << 12 | LETTER_P << 10 | LETTER_Q << 5 | algs[alg].digit;
 }
@@ -61,14 +61,14 @@ static bool read_kind(slice text, enum nkey_alg alg, enum codec_nkey_kind *kind)
     return alg == NKEY_X_WING ? first == 'X' : first != 0 && strchr("ACNOU", first) != NULL;
 }
 
-/* Copies the `len` bytes after the header to `to`. Returns false unless the text is their only encoding. */
+/* Decodes the `len` bytes after the header to `to`. Returns false unless the text is in canonical form. */
 static bool unwrap(slice text, uint32_t header, size_t header_size, uint8_t *to, size_t len)
 {
     uint8_t raw[WRAPPED_MAX];
     char again[NKEY_TEXT_MAX];
-    bool ok = codec_nkey_unwrap(text, raw, sizeof raw) == header_size + len;
+    bool ok = codec_nkey_decode_checked(text, raw, sizeof raw) == header_size + len;
     put_header(raw, header, header_size);
-    ok = ok && slice_eq(text, slice_make(again, codec_nkey_wrap(raw, header_size + len, again)));
+    ok = ok && slice_eq(text, slice_make(again, codec_nkey_encode_checked(raw, header_size + len, again)));
     if (ok)
         memcpy(to, raw + header_size, len);
     OPENSSL_cleanse(raw, SEED_HEADER + CODEC_NKEY_KEY);
@@ -81,7 +81,7 @@ static slice wrap(uint32_t header, const uint8_t *bytes, size_t len, char *room)
     uint8_t raw[WRAPPED_MAX];
     put_header(raw, header, HEADER);
     memcpy(raw + HEADER, bytes, len);
-    return slice_make(room, codec_nkey_wrap(raw, HEADER + len, room));
+    return slice_make(room, codec_nkey_encode_checked(raw, HEADER + len, room));
 }
 
 bool nkey_read_public(slice text, struct nkey_public *key)
@@ -91,7 +91,7 @@ bool nkey_read_public(slice text, struct nkey_public *key)
     if (key->alg == NKEY_CLASSICAL)
         return codec_nkey_decode_public(text, &key->kind, key->raw);
     return read_kind(text, key->alg, &key->kind) &&
-           unwrap(text, letters_of(key->kind, key->alg) << 4, HEADER, key->raw, key->len);
+           unwrap(text, prefix_bits(key->kind, key->alg) << 4, HEADER, key->raw, key->len);
 }
 
 bool nkey_read_seed(slice text, struct nkey_seed *seed)
@@ -100,14 +100,14 @@ bool nkey_read_seed(slice text, struct nkey_seed *seed)
     if (seed->alg == NKEY_CLASSICAL)
         return codec_nkey_decode_seed(text, &seed->kind, seed->secret);
     return read_kind(slice_from(text, 1), seed->alg, &seed->kind) &&
-           unwrap(text, (uint32_t)LETTER_S << 27 | letters_of(seed->kind, seed->alg) << 7, SEED_HEADER,
+           unwrap(text, (uint32_t)LETTER_S << 27 | prefix_bits(seed->kind, seed->alg) << 7, SEED_HEADER,
                   seed->secret, sizeof seed->secret);
 }
 
 slice nkey_write_public(const struct nkey_public *key, char room[NKEY_TEXT_MAX])
 {
     if (key->alg != NKEY_CLASSICAL)
-        return wrap(letters_of(key->kind, key->alg) << 4, key->raw, key->len, room);
+        return wrap(prefix_bits(key->kind, key->alg) << 4, key->raw, key->len, room);
     codec_nkey_encode_public(key->kind, key->raw, room);
     return slice_make(room, CODEC_NKEY_PUBLIC);
 }
@@ -128,14 +128,14 @@ bool nkey_is_id(slice text, enum codec_nkey_kind kind)
         return text.len == CODEC_NKEY_PUBLIC && codec_nkey_decode_public(text, &found, digest) &&
                found == kind;
     return read_kind(text, alg, &found) && found == kind &&
-           unwrap(text, letters_of(kind, alg) << 4 | 8, HEADER, digest, algs[alg].digest);
+           unwrap(text, prefix_bits(kind, alg) << 4 | 8, HEADER, digest, algs[alg].digest);
 }
 
 size_t nkey_digest(const struct nkey_public *key, uint8_t digest[NKEY_DIGEST_MAX])
 {
     uint8_t raw[HEADER + NKEY_RAW_MAX];
     size_t len = 0;
-    put_header(raw, letters_of(key->kind, key->alg) << 4, HEADER);
+    put_header(raw, prefix_bits(key->kind, key->alg) << 4, HEADER);
     memcpy(raw + HEADER, key->raw, key->len);
     return EVP_Q_digest(NULL, algs[key->alg].hash, NULL, raw, HEADER + key->len, digest, &len) == 1 ? len : 0;
 }
@@ -146,5 +146,5 @@ slice nkey_id(slice text, char room[NKEY_ID_MAX])
     uint8_t digest[NKEY_DIGEST_MAX];
     const bool is_long = nkey_alg_of(text) != NKEY_CLASSICAL && nkey_read_public(text, &key);
     const size_t len = is_long ? nkey_digest(&key, digest) : 0;
-    return len == 0 ? text : wrap(letters_of(key.kind, key.alg) << 4 | 8, digest, len, room);
+    return len == 0 ? text : wrap(prefix_bits(key.kind, key.alg) << 4 | 8, digest, len, room);
 }

@@ -43,7 +43,6 @@ size_t nkey_raw_size(enum nkey_alg);
 /* These return false for a text that is no whole public key, or no seed. */
 bool nkey_read_public(slice text, struct nkey_public *);
 bool nkey_read_seed(slice text, struct nkey_seed *);
-/* Writes the key's text to `room` and returns it. */
 slice nkey_write_public(const struct nkey_public *, char room[NKEY_TEXT_MAX]);
 
 /* Like codec_nkey_is, but a post-quantum key must be the whole public key. */

@@ -38,7 +38,7 @@ bool trust_vouches_now(const struct trust *t, const struct jwt *signed_jwt, int6
 bool trust_account_has(const struct trust *t, const struct jwt *account, slice id,
                        const struct claim_signer **signer);
 /* Returns whether a key of the account has signed `child` and may do so: a scoped key signs only users. Sets
- * *signer in the same way. */
+ * *signer as trust_account_has does. */
 bool trust_account_signed(const struct trust *t, const struct jwt *account, const struct jwt *child,
                           const struct claim_signer **signer);
 /* Returns whether `account` is pinned, or there is no such list. */

@@ -43,7 +43,6 @@ static bool hkdf(int mode, slice key, slice other, uint8_t *out, size_t len)
     return ok;
 }
 
-/* The keys that a seed yields. */
 struct own_keys {
     EVP_PKEY *kem;
     uint8_t expanded[KEM_SEED + CURVE]; /* the seed of `kem`, and the X25519 key */
@@ -51,7 +50,7 @@ struct own_keys {
     struct nkey_public public;
 };
 
-/* The caller calls forget_keys, also after a failure. */
+/* The caller calls wipe_keys, also after a failure. */
 static bool derive_keys(const uint8_t secret[CODEC_NKEY_KEY], struct own_keys *k)
 {
     const int extract = EVP_KDF_HKDF_MODE_EXTRACT_ONLY, expand = EVP_KDF_HKDF_MODE_EXPAND_ONLY;
@@ -80,7 +79,7 @@ static bool derive_keys(const uint8_t secret[CODEC_NKEY_KEY], struct own_keys *k
     return true;
 }
 
-static void forget_keys(struct own_keys *k)
+static void wipe_keys(struct own_keys *k)
 {
     EVP_PKEY_free(k->kem);
     OPENSSL_cleanse(k, sizeof *k);
@@ -92,13 +91,12 @@ bool xwing_public(const uint8_t own[CODEC_NKEY_KEY], struct nkey_public *out)
     struct own_keys k;
     const bool ok = derive_keys(own, &k);
     *out = k.public;
-    forget_keys(&k);
+    wipe_keys(&k);
     return ok;
 }
 
 /* ---- HPKE's key schedule ---- */
 
-/* The secrets of one message. */
 struct session {
     uint8_t kem[HASH], curve[CURVE]; /* input: the two shared secrets of X-Wing */
     uint8_t key[HASH], iv[IV];
@@ -106,7 +104,7 @@ struct session {
 };
 
 /* Runs LabeledExtract with `key` as the salt if `len` is 0, and otherwise LabeledExpand. */
-static bool labeled(slice key, const char *label, slice text, uint8_t *out, uint8_t len)
+static bool labeled_kdf(slice key, const char *label, slice text, uint8_t *out, uint8_t len)
 {
     uint8_t room[160];
     struct codec_out all = codec_out_on(room, sizeof room);
@@ -138,11 +136,13 @@ static bool schedule(struct session *s, const uint8_t head[HEAD], const struct n
     codec_out_put(&text, SLICE_LIT("NATS nkeys xkv2 hpke v1"));
     for (int i = 0; ok && i < 2; i++)
         codec_out_put(&text, slice_make(digests[i], HASH));
-    ok = ok && labeled(SLICE_EMPTY, "psk_id_hash", SLICE_EMPTY, context + 1, 0) &&
-         labeled(SLICE_EMPTY, "info_hash", codec_out_slice(&text), context + 1 + HASH, 0) &&
-         labeled(shared, "secret", SLICE_EMPTY, chain[1], 0) && labeled(secret, "key", bound, s->key, HASH) &&
-         labeled(secret, "base_nonce", bound, s->iv, IV) && labeled(secret, "exp", bound, chain[2], HASH) &&
-         labeled(exporter, "sec", SLICE_LIT("NATS nkeys xkv2 auth v1"), s->signed_part, HASH);
+    ok = ok && labeled_kdf(SLICE_EMPTY, "psk_id_hash", SLICE_EMPTY, context + 1, 0) &&
+         labeled_kdf(SLICE_EMPTY, "info_hash", codec_out_slice(&text), context + 1 + HASH, 0) &&
+         labeled_kdf(shared, "secret", SLICE_EMPTY, chain[1], 0) &&
+         labeled_kdf(secret, "key", bound, s->key, HASH) &&
+         labeled_kdf(secret, "base_nonce", bound, s->iv, IV) &&
+         labeled_kdf(secret, "exp", bound, chain[2], HASH) &&
+         labeled_kdf(exporter, "sec", SLICE_LIT("NATS nkeys xkv2 auth v1"), s->signed_part, HASH);
     OPENSSL_cleanse(chain, sizeof chain);
     return ok;
 }
@@ -171,8 +171,8 @@ static bool hash_message(struct session *s, slice plain)
     return EVP_Digest(slice_ptr(plain), plain.len, s->signed_part + HASH, NULL, EVP_sha256(), NULL) == 1;
 }
 
-/* Makes the shared secrets for the peer, and writes what it needs to find them after the version in `head`.
- */
+/* Derives the shared secrets for the peer. Writes the ML-KEM ciphertext and the ephemeral key, from which the
+ * peer derives them too, after the version in `head`. */
 static bool encapsulate(struct session *s, const struct nkey_public *peer, uint8_t head[HEAD])
 {
     uint8_t ephemeral[CURVE];
@@ -207,17 +207,18 @@ bool xwing_seal(const uint8_t own[CODEC_NKEY_KEY], const struct nkey_public *pee
     struct session s;
     uint8_t room[NKEY_SIG_MAX];
     memcpy(to, XKEY_X_WING_VERSION, VERSION);
-    bool ok = derive_keys(own, &k) && encapsulate(&s, peer, to) && schedule(&s, to, &k.public, peer) &&
-              hash_message(&s, plain) &&
-              nkey_sign_as(&k.signer, NKEY_FOR_SEALING, slice_make(s.signed_part, sizeof s.signed_part), room)
-                      .len == SIGNATURE;
+    bool ok =
+        derive_keys(own, &k) && encapsulate(&s, peer, to) && schedule(&s, to, &k.public, peer) &&
+        hash_message(&s, plain) &&
+        nkey_sign_for(&k.signer, NKEY_FOR_SEALING, slice_make(s.signed_part, sizeof s.signed_part), room)
+                .len == SIGNATURE;
     if (ok) {
         memcpy(to + HEAD, room, SIGNATURE);
         memcpy(to + HEAD + SIGNATURE, slice_ptr(plain), plain.len);
         ok = run_cipher(&s, to, to + HEAD, SIGNATURE + plain.len, true);
     }
     OPENSSL_cleanse(&s, sizeof s);
-    forget_keys(&k);
+    wipe_keys(&k);
     return ok;
 }
 
@@ -238,6 +239,6 @@ bool xwing_open(const uint8_t own[CODEC_NKEY_KEY], const struct nkey_public *pee
     if (ok)
         memmove(to, plain.ptr, plain.len);
     OPENSSL_cleanse(&s, sizeof s);
-    forget_keys(&k);
+    wipe_keys(&k);
     return ok;
 }

@@ -28,7 +28,7 @@ struct stamp {
 
 /* Describes the subjects for which the last walk would have found the same patterns: those with its prefix,
  * its suffix and as many tokens between them. Acks, replies to one inbox and the keys of one bucket come in
- * such runs, and each of them is too rare for the cache. */
+ * such bursts, and each of them is too rare for the cache. */
 struct last_walk {
     struct stamp stamp;
     size_t prefix_len; /* 0: none */
@@ -467,7 +467,7 @@ static void push_member(struct sublist_result *res, uint32_t *total, struct sub 
 {
     enum {
         WEIGHTED_MAX = 1 << 20
-    }; /* Peers choose the weights, so beyond this many places they do not count. */
+    }; /* Peers choose the weights, so beyond this many slots they are ignored. */
     const uint32_t places = *total < WEIGHTED_MAX ? s->weight : 1;
     grow((void **)&res->members, &res->member_cap, (uint64_t)*total + places, sizeof(struct sub *));
     for (uint32_t i = 0; i < places; i++)

@@ -256,7 +256,7 @@ slice subject_set_find_if(const struct subject_set *set, slice subject, slice qu
     return SLICE_EMPTY;
 }
 
-static const struct entry *ends_find(const struct ends *e, slice queue)
+static const struct entry *find_entry_for_queue(const struct ends *e, slice queue)
 {
     for (const struct queue_entry *q = e->queues; e->plain == NULL && queue.len > 0 && q != NULL;
          q = q->next) {
@@ -272,9 +272,9 @@ static const struct entry *node_overlap(const struct node *n, slice rest, bool i
 {
     slice token = SLICE_EMPTY;
     const bool more = !is_open && codec_subject_token(&rest, &token);
-    const struct entry *e = ends_find(more ? &n->rest : &n->here, queue);
+    const struct entry *e = find_entry_for_queue(more ? &n->rest : &n->here, queue);
     if (e == NULL && is_open)
-        e = ends_find(&n->rest, queue);
+        e = find_entry_for_queue(&n->rest, queue);
     if (e != NULL || (!more && !is_open))
         return e;
     is_open = is_open || token_is_gt(token);

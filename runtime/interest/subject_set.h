@@ -35,7 +35,7 @@ struct subject_set_hit subject_set_ask(const struct subject_set *set, slice subj
 /* Is there an entry that has a literal in common with the pattern? Entries with a queue count only when
  * `queue` is not empty and matches theirs. Only a wildcard of the pattern makes it visit several entries. */
 bool subject_set_overlaps(const struct subject_set *set, slice pattern, slice queue);
-/* Returns the pattern of such an entry, or an empty slice. The set owns it. */
+/* Returns the pattern of an entry that overlaps `pattern`, or an empty slice. The set owns it. */
 slice subject_set_find_overlap(const struct subject_set *set, slice pattern, slice queue);
 
 /* Returns whether one entry matches every subject of the pattern. Queues count as in subject_set_overlaps. */
@@ -44,7 +44,7 @@ bool subject_set_covers(const struct subject_set *set, slice pattern, slice queu
 /* Returns the pattern of an entry that matches the subject, or an empty slice. The set owns it. Queues count
  * as in subject_set_overlaps. Walks the whole list. */
 slice subject_set_find(const struct subject_set *set, slice subject, slice queue);
-/* The same for the first entry for which `fits` is true. */
+/* Like subject_set_find, but returns the first entry for which `fits` is also true. */
 slice subject_set_find_if(const struct subject_set *set, slice subject, slice queue,
                           bool (*fits)(slice entry, slice subject));
 

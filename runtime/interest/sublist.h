@@ -180,7 +180,7 @@ int sublist_insert(struct sublist *sl, struct epoch_reader *r, struct sub *s);
  * read. In a large sublist that cache miss costs more than the rest of the change, unless it overlaps with
  * others: call this for up to SUBLIST_PREFETCH_RUN subjects, and then make their changes. */
 void sublist_prefetch(const struct sublist *sl, slice subject);
-/* [online reader] The same for a run of subscriptions that are not SUB_REMOTE. It also lets the edge hook
+/* [online reader] The same for several subscriptions that are not SUB_REMOTE. It also lets the edge hook
  * prefetch. */
 void sublist_prefetch_local(struct sublist *sl, const slice *subjects, size_t count);
 

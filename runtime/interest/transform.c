@@ -222,7 +222,7 @@ enum transform_function transform_token(slice token, slice *args)
     return TRANSFORM_WILDCARD;
 }
 
-/* The functions for an account's hash are resolved before compilation, wherever they may stand. */
+/* The account-hash functions are replaced before compilation wherever they are allowed. */
 static const char *unknown_function(slice token)
 {
     static const char name[] = "account-hash";

@@ -42,7 +42,7 @@ void tree_close(struct tree *t);
 /* The node of a valid pattern, NULL when there is none. */
 struct tree_node *tree_find(struct tree *t, slice pattern);
 
-/* The same, made where it is missing. A node that gets no word must be pruned. */
+/* Returns the node of the pattern, which it creates if need be. A node that gets no word must be pruned. */
 struct tree_node *tree_make(struct tree *t, struct epoch_reader *r, slice pattern);
 
 /* Takes out the node and those above it that hold nothing and lead to nothing. */

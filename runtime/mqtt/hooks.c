@@ -49,9 +49,9 @@ const struct mqtt_hooks mqtt_hooks = {
              .turn = hosted_queues_turn,
              .find_problems = hosted_queues_find_problems,
              .screen = hosted_mqtt_screen,
-             .mark = hosted_mqtt_mark_unvouched,
+             .mark = hosted_mqtt_mark_foreign_reply,
              .publish = hosted_mqtt_publish,
              .copy_republished = hosted_mqtt_republished,
              .queues_admit = hosted_queues_admit,
-             .overdraft = hosted_mqtt_overdraft},
+             .overdraft = hosted_mqtt_allowed_excess},
 };

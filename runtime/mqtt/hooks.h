@@ -54,13 +54,14 @@ struct mqtt_capture {
 struct mqtt_stream {
     /* The copies of republished messages (mqtt/stream/republish.c). All zero unless the stream leads. */
     struct mqtt_copies {
-        bool is_loaded;  /* The fact has been read under this leader, and since the last rollback. */
-        uint64_t losses; /* stream_losses at that time */
+        bool is_loaded;  /* FACT_UNCOPIED has been read under this leader, and since the last rollback. */
+        uint64_t losses; /* the result of stream_losses when the fact was read */
         uint64_t from;   /* The value that was last recorded or proposed, or 0 if there is no fact. */
         struct seqset unconfirmed;
         /* A *pass* sends the unconfirmed copies from `next` up to `through` again. */
         uint64_t next, through;
-        unsigned awaited; /* The confirmations before which the pass continues only at `send_at`. */
+        /* The confirmations that the pass waits for. Without them it continues at `send_at`. */
+        unsigned awaited;
         int64_t send_at, record_at;
     } copies;
     uint64_t drain_ceiling; /* The size up to which mqtt/stream/drain.c lets the stream grow; 0: not set. */
@@ -76,7 +77,8 @@ struct mqtt_writers {
 struct mqtt_hosted {
     struct hosted_queues *queues; /* NULL unless the stream is $MQTT_msgs. */
     struct sub *copied;           /* Receives the replies to the stream's copies, from the first one on. */
-    struct mqtt_writers fence;    /* Only $MQTT_rmsgs uses it (mqtt/queues/retained_fence.h). */
+    /* Orders retained values; only in $MQTT_rmsgs (mqtt/queues/retained_fence.h). */
+    struct mqtt_writers fence;
     /* The publishers whose messages the stream has captured in the leadership that began at `led_since`. */
     struct mqtt_writers publishers;
     int64_t led_since;
@@ -86,8 +88,9 @@ struct mqtt_hosted {
 
 enum mqtt_ingress {
     MQTT_INGRESS_TAKE,
-    MQTT_INGRESS_IGNORE, /* It is a message of QoS 2 that another domain stages. */
-    MQTT_INGRESS_MARK,   /* It has a Response Topic that no MQTT publisher of this account has chosen. */
+    MQTT_INGRESS_IGNORE, /* The message has QoS 2, and another domain stores it until its PUBREL. */
+    /* The message has a Response Topic that no MQTT publisher of this account has chosen. */
+    MQTT_INGRESS_MARK,
 };
 
 struct mqtt_hooks {
@@ -110,7 +113,8 @@ struct mqtt_hooks {
                                      const struct message *);
         /* [any] Returns the last token of a sealed reply subject (mqtt/delivery/sealed.h), or nothing. */
         slice (*sealed_token)(slice subject);
-        /* Notes a response without a stored copy on such a subject. `is_last`: it ends the responses. */
+        /* Records a response on a sealed reply subject that has no stored copy. `is_last` marks the final
+         * one. */
         void (*note_response)(struct delivery *, struct account *responder, const struct answer *,
                               slice subject, bool is_last);
     } delivery;
@@ -120,7 +124,6 @@ struct mqtt_hooks {
          * domain which has its sessions. The second hook takes them from the peer's line. */
         void (*put_site)(const struct leaf *, struct codec_out *out);
         void (*take_site)(struct leaf *, slice json);
-        /* Notes the domain that the peer has named. */
         void (*set_domain)(struct leaf *, slice domain);
         /* [any] Returns whether the dialling side is a cluster that is a site on this connection. */
         bool (*has_cluster_site)(const struct leaf *);
@@ -147,11 +150,11 @@ struct mqtt_hooks {
         bool (*divert)(struct leaf *, struct delivery *, const struct origin *from, slice sent,
                        const struct message *, char **reply);
 
-        /* Follows the mapping of the peer's message, which announces a stored copy or has from->capture.
-         * Returns whether it has left that copy behind. An empty subject then drops the message. */
+        /* Call it after mapping a peer's message that announces a stored copy or has from->capture. Returns
+         * whether the mapped subject lacks that copy. An empty subject then drops the message. */
         bool (*note_mapping)(struct leaf *, struct delivery *, struct origin *from, slice sent,
                              struct message *);
-        /* Calls leaf_publish for such a message, and provides the stored copy that a mapping needs. */
+        /* Calls leaf_publish for a message with a stored copy, and makes the copy that a mapping needs. */
         void (*publish)(struct leaf *, struct delivery *, struct origin *from, slice sent, struct message *,
                         bool lacks_copy);
     } leaf;
@@ -166,11 +169,11 @@ struct mqtt_hooks {
     struct {
         /* Returns whether the message may be stored although a storage limit has refused it. */
         bool (*may_exceed_limit)(const struct incoming *);
-        /* Returns whether it may take a part of the space that a full disk keeps for acks and deletions. */
+        /* Returns whether the message may use the space that a full disk keeps for acks and deletions. */
         bool (*may_use_headroom)(const struct incoming *);
         /* Call it after a reservation in the account's quota has succeeded, while `drain_ceiling` is set. */
         void (*note_room)(struct stream *);
-        /* Returns for how long an ID of $MQTT_msgs counts, if it is still known. */
+        /* Returns for how long a message ID in $MQTT_msgs marks a duplicate, if it is still known. */
         int64_t (*id_window)(const struct incoming *, slice id);
         /* Counts an error reply. Returns true if it has written the reply to `out`, in MQTT's own form. */
         bool (*refuse)(struct stream *, slice reply, const struct js_failure *, struct codec_out *out);
@@ -182,7 +185,7 @@ struct mqtt_hooks {
          * Returns true if $MQTT_msgs sends the PubAck in this stream's place. */
         bool (*republish)(const struct incoming *, slice to, const struct store_msg *, uint64_t last,
                           uint64_t mark);
-        /* Sends that copy again for a duplicate of the message `seq`. Returns as `republish` does. */
+        /* Resends the stored copy for a duplicate of the message `seq`. Returns as `republish` does. */
         bool (*republish_duplicate)(const struct incoming *, uint64_t seq);
         /* Repeats unconfirmed copies. Returns when that is due again, or STORE_TIME_NONE. */
         int64_t (*turn)(struct stream *, int64_t now);
@@ -192,12 +195,13 @@ struct mqtt_hooks {
     } stream;
 
     struct {
-        /* Call the first for a new engine, and the second before that is freed. */
+        /* Call `open` for a new engine, and `close` before the engine is freed. */
         void (*open)(struct hosted_stream *);
         void (*close)(struct hosted_stream *);
         /* Keeps the subscriptions that only a leader has. Returns false if one has failed. */
         bool (*listen)(struct hosted_stream *, bool leads);
-        /* Serves a message of those subscriptions. Returns false if it must be offered again after a turn. */
+        /* Serves a message for a subscription of `listen`. Returns false if it must come again after a
+         * turn. */
         bool (*serve)(struct hosted_stream *, const struct internal_msg *, int64_t now);
         void (*turn)(struct hosted_stream *, int64_t now);
         void (*find_problems)(const struct hosted_stream *, const struct finding_sink *);
@@ -211,7 +215,7 @@ struct mqtt_hooks {
          * change the publish. */
         bool (*publish)(struct hosted_stream *, struct stream_publish *, int64_t now);
         /* Publishes a stored copy of a message that the stream republishes, if that is an MQTT message.
-         * Returns whether something has taken it. */
+         * Returns whether the copy had a receiver. */
         bool (*copy_republished)(struct hosted_stream *, const struct stream_message *);
 
         /* Returns false if a stream with queues must refuse messages, to keep the rest of the store free. */
@@ -230,7 +234,7 @@ extern const struct mqtt_hooks mqtt_hooks;
 #define MQTT_HELLO "$MQTT.hello.to.all"
 /* The two ends of a leaf connection compare retained messages below this prefix (mqtt/delivery/edge.h). */
 #define MQTT_SYNC "$MQTT.sync."
-/* Marks a stored message whose Nmqtt-Reply the account's own publisher may not have chosen. */
+/* Marks a stored message whose Nmqtt-Reply may have been chosen by a publisher outside the account. */
 #define MQTT_UNVOUCHED      "Nmqtt-Unvouched"
 #define MQTT_UNVOUCHED_LINE MQTT_UNVOUCHED ":1\r\n"
 /* Begins the headers of an MQTT message. Its QoS follows. */

@@ -27,7 +27,7 @@ static const struct mqtt_events events = {.session_ended = mqtt_reaper_inherit,
                                           .wants_renewed = on_wants_renewed,
                                           .needs_relay = mqtt_relay_start};
 
-/* The catalog and the marker of its replicas also show a stream that has no leader. */
+/* The catalog and the subscriptions of its replicas show $MQTT_msgs even while it has no leader. */
 static bool domain_has_store(struct delivery *d, struct account *a)
 {
     return mqtt_store_listens(d, a) ||
@@ -35,8 +35,8 @@ static bool domain_has_store(struct delivery *d, struct account *a)
            mqtt_has_marker(d, a, MQTT_TARGET_REPLICA, MQTT_NO_HASH, SLICE_EMPTY);
 }
 
-/* [any loop] Takes a stored copy of an account without a hook. On a server without MQTT, the first one starts
- * the account's relay. Any other server has not started that yet, and leaves the retries to the publisher. */
+/* [any loop] Stores a copy for an account without a relay. On a server without MQTT, that starts the relay.
+ * Any other server publishes the copy once, and leaves retries to the publisher. */
 static bool relay_copy(struct delivery *d, struct origin *, struct account *account,
                        const struct delivery_frame *, struct message *m)
 {
@@ -54,7 +54,8 @@ static bool relay_copy(struct delivery *d, struct origin *, struct account *acco
         a = mqtt_account_of(h, account, &d->loop->reader);
     if (a == NULL && copy->held != NULL)
         copy->held->is_refused = true;
-    return a != NULL && (h->only_relays ? mqtt_relay_take(a, d->loop, copy) : mqtt_relay_once(a, d, copy));
+    return a != NULL &&
+           (h->only_relays ? mqtt_relay_take(a, d->loop, copy) : mqtt_relay_publish_once(a, d, copy));
 }
 
 const struct delivery_ops *mqtt_host_relay_ops(const struct mqtt_host *h)
@@ -75,7 +76,7 @@ struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_s
     h->only_relays = settings->only_relays;
     h->relay_ops = mqtt_delivery_ops;
     h->relay_ops.send = relay_copy;
-    if (!h->only_relays) /* No client chooses the keys of its tables. */
+    if (!h->only_relays) /* Without clients, the hash tables need no random seed. */
         env_random(clients->env, &h->seed, sizeof h->seed);
     /* Request IDs begin at the start time, so that a late reply to the previous process matches no
      * request. */

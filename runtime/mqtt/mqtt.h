@@ -24,13 +24,13 @@ enum { MQTT_DOMAIN_MAX = 1023 }; /* bytes of a JetStream domain */
 struct mqtt_captor {
     uint32_t stream;   /* the hash of its name; 0: there is none */
     bool is_certain;   /* This server knows all streams of the account. */
-    bool is_clustered; /* A message for it, or the reply, can be lost. */
+    bool is_clustered; /* The stream is in a cluster, so a message for it, or the reply, can be lost. */
 };
 
 /* The settings of the mqtt block, apart from its listener. The strings must live as long as the host. */
 struct mqtt_settings {
     slice site; /* The name of the site (mqtt/delivery/forward.h) that stamps retained values, or empty. */
-    bool may_extend_hub; /* This server may share $MQTT_rmsgs with a hub, which knows no site. */
+    bool may_extend_hub; /* This server may share $MQTT_rmsgs with a hub, which has no site name. */
     bool
         only_relays; /* The server has no MQTT listener, and its host only stores copies (publish/relay.h). */
     bool no_v5;      /* refuse MQTT 5 ("version: 3") */

@@ -19,7 +19,7 @@
 #define READ_LEAST  ((size_t)NET_READ_SIZE / 16 * 15)
 #define READ_MOST   (4 * READ_LEAST)
 #define READ_SOON   INT64_C(100000) /* ns */
-#define READ_SHORT  1024  /* One turn's reads of this size fit into what is left of an exhausted memory. */
+#define READ_SHORT  1024  /* The size of a read while memory is short, so that a turn's reads fit. */
 #define INPUT_STEP  4096  /* Unfinished input counts toward the memory budget in steps of this size. */
 #define TLS_RECORD  16384 /* bytes of plain text, at most */
 #define IOV_BATCH   64

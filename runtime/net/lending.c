@@ -11,8 +11,8 @@
 #define TICK (LENDING_TICK_MS * MS)
 
 enum {
-    TURNS_MAX = 2, /* in a row for one borrower; the second serves what has arrived during the first */
-    WEIGHT = 16,   /* One turn moves an average by this fraction of its difference. */
+    TURNS_MAX = 2, /* worker turns in a row on a connection thread; the second serves late arrivals */
+    WEIGHT = 16,   /* A turn moves a moving average by 1/WEIGHT of the difference. */
 };
 
 static int64_t least(int64_t a, int64_t b)
@@ -49,7 +49,7 @@ void lender_destroy(struct lender *l)
     pthread_mutex_destroy(&l->lock);
 }
 
-/* The samples are capped, so that one pause or one preempted turn does not end the lending. */
+/* The samples are capped, so that one pause or one preempted turn does not end the lending of the loop. */
 void lender_record_turn(struct lender *l, int64_t began, int64_t now)
 {
     l->usual_gap += (least(began - l->last_turn, 2 * TICK) - l->usual_gap) / WEIGHT;
@@ -57,7 +57,7 @@ void lender_record_turn(struct lender *l, int64_t began, int64_t now)
     l->last_turn = now;
 }
 
-/* Each tick costs a wake-up, so lending must save several in that time. */
+/* A lending worker wakes up every LENDING_TICK_MS, so lending must save several wake-ups in that time. */
 bool lender_should_lend(const struct lender *l, int64_t now)
 {
     return l->usual_gap < TICK / 4 && l->usual_turn < LENDING_TURN_NS && now - l->last_turn < TICK / 2;
@@ -65,8 +65,8 @@ bool lender_should_lend(const struct lender *l, int64_t now)
 
 /* ---- the worker's thread ---- */
 
-/* The caller holds the lock, which is released meanwhile. */
-static void stand_in(struct lender *l)
+/* Runs until the borrowed turn ends. The caller holds the lock, which is released meanwhile. */
+static void run_borrowers_loop(struct lender *l)
 {
     struct borrower *b = l->borrower;
     b->has_stand_in = true;
@@ -92,8 +92,8 @@ static void take_back(struct lender *l)
             rc = pthread_cond_timedwait(&l->changed, &l->lock, &until);
     }
     if (l->borrower != NULL)
-        stand_in(l);
-    while (l->borrower != NULL) /* The connection loop has ended before the turn. */
+        run_borrowers_loop(l);
+    while (l->borrower != NULL) /* The connection loop has stopped before the borrowed turn has ended. */
         pthread_cond_wait(&l->changed, &l->lock);
     pthread_mutex_unlock(&l->lock);
 }
@@ -146,7 +146,7 @@ static void give_back(struct lender *l, struct borrower *b)
     pthread_mutex_unlock(&l->lock);
 }
 
-/* Returns false if the worker's own thread must go on at once. */
+/* Runs the worker's turns on this thread. Returns false if the worker's own thread must go on at once. */
 static bool run_turns(struct lender *l)
 {
     for (int turns = 0; turns < TURNS_MAX; turns++) {

@@ -28,16 +28,16 @@ enum { LENDING_TICK_MS = 2 };
     INT64_C(200000) /* Longer turns gain more from running beside the connection loop. \
                      */
 
-/* A connection loop's part. Its owner sets the first two fields, and zeroes the rest. */
+/* The state of a connection loop that runs workers' turns. Set the first two fields, and zero the rest. */
 struct borrower {
     struct wakeup *wakeup;
     /* Runs the connection loop on the calling thread until `is_back` is set, or the loop has ended. */
     void (*stand_in)(struct borrower *);
-    atomic_bool is_back; /* the borrower's thread waits for the stand-in to leave */
-    bool has_stand_in;   /* under the lender's lock */
+    atomic_bool is_back; /* the loop's own thread is back, and waits for the worker's thread to leave */
+    bool has_stand_in;   /* a worker's thread runs this loop; guarded by the lender's lock */
 };
 
-/* A worker loop's part. */
+/* The state of a worker whose turns a connection loop may run. */
 struct lender {
     struct wakeup *wakeup;
     /* Runs one turn of the worker on the calling thread. Returns in how many ms the loop needs its own
@@ -49,16 +49,15 @@ struct lender {
     struct borrower *borrower;
     /* The rest belongs to the thread that runs the worker's loop. */
     int64_t last_turn, usual_gap, usual_turn;
-    int64_t due;      /* when the loop needs its own thread */
-    int64_t looks_at; /* when that thread wakes by itself */
+    int64_t due;      /* when the worker's loop needs its own thread */
+    int64_t looks_at; /* when the worker's thread wakes by itself */
 };
 
-/* Returns the present time. */
 int64_t lending_now(void);
 
 void lender_init(struct lender *, struct wakeup *, int (*run)(struct lender *));
 void lender_destroy(struct lender *);
-/* [whoever runs the worker's loop] Records a turn that a wake-up has caused. */
+/* [the thread that runs the worker's loop] Records a turn that a wake-up has caused. */
 void lender_record_turn(struct lender *, int64_t began, int64_t now);
 /* [the worker's thread] Returns whether the recent turns were frequent and short enough for lender_wait. */
 bool lender_should_lend(const struct lender *, int64_t now);

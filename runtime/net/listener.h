@@ -27,7 +27,7 @@ struct net_guard {
      * it. NULL admits everybody. */
     bool (*admits)(const struct net_guard *, struct net_loop *, struct env_pipe *, slice *reply);
     void *ctx;
-    unsigned kind; /* The guard's own name for the port. */
+    unsigned kind; /* A number by which the guard's owner tells its ports apart. */
 };
 
 /* [before it is opened] Gives the listener a copy of the guard. */

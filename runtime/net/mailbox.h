@@ -4,8 +4,8 @@
  * owner takes the entries out in order of arrival. A full mailbox (in entries or bytes) refuses the new entry
  * and stays open: a flood never closes it.
  *
- * An entry is a run of bytes whose layout the caller defines. The receiver must release what an entry refers
- * to (a reference-counted body), so mailbox_close lets it take out the remaining entries.
+ * An entry is a block of bytes whose layout the caller defines. The receiver must release what an entry
+ * refers to (a reference-counted body), so mailbox_close lets it take out the remaining entries.
  *
  * Lifecycle: the layer above removes the subscriptions that deliver to the mailbox, and closes it. `gone` is
  * called when no loop has the mailbox in a list any more. A delivery in progress may still try to add an

@@ -41,7 +41,7 @@ static void end_round(void *ctx)
 }
 
 /* Only a connection whose socket is full has a backlog. Any other is about to be written. */
-static size_t output_of(struct net_conn *c)
+static size_t output_bytes_of(struct net_conn *c)
 {
     outbox_lock(&c->out);
     size_t bytes = c->wq.head != NULL ? c->out.charged : 0;
@@ -51,7 +51,7 @@ static size_t output_of(struct net_conn *c)
 
 static size_t backlog_of(const struct memory_watch *w, struct net_conn *c)
 {
-    return output_of(c) + (w->is_link(c) ? 0 : net_conn_input_charge(c));
+    return output_bytes_of(c) + (w->is_link(c) ? 0 : net_conn_input_charge(c));
 }
 
 static void find_largest(struct net_loop *l, void *ctx)
@@ -77,7 +77,7 @@ static void close_largest(struct net_loop *l, void *ctx)
         log_limited_key(
             w->log, LOG_WRN, SLICE_LIT("memory limit"),
             "The server is near its memory limit of %lld bytes, and closes a slow %s with %zu pending bytes",
-            (long long)budget_of(w)->limit, output_of(c) > bytes / 2 ? "consumer" : "sender", bytes);
+            (long long)budget_of(w)->limit, output_bytes_of(c) > bytes / 2 ? "consumer" : "sender", bytes);
         atomic_fetch_add(&budget_of(w)->closed, 1);
         net_conn_shed(c);
     }

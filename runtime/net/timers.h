@@ -26,7 +26,6 @@ struct net_timers {
 
 void net_timers_free(struct net_timers *t);
 
-/* Arms or moves a timer. */
 void net_timer_arm(struct net_timers *t, struct net_timer *timer, int64_t at, void (*fn)(void *ctx),
                    void *ctx);
 void net_timer_disarm(struct net_timers *t, struct net_timer *timer);

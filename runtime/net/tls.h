@@ -19,7 +19,7 @@ struct net_tls_pair {
 /* An OCSP answer in DER that a server shows beside its certificate, replaced while contexts use it. Counted;
  * any thread. */
 struct net_staple;
-struct net_staple *net_staple_new(void); /* empty: nothing is shown */
+struct net_staple *net_staple_new(void); /* The result has no OCSP response yet. */
 struct net_staple *net_staple_ref(struct net_staple *s);
 void net_staple_drop(struct net_staple *s); /* NULL is allowed */
 bool net_staple_set(struct net_staple *s, slice der);
@@ -83,9 +83,9 @@ bool net_tls_peer_pin(const struct net_tls *t, char hex[65]);
 /* Returns whether the newest settings of `ctx` have no pins, or the key of the peer of `t`, which may be
  * NULL. */
 bool net_tls_is_pinned(struct net_tls_context *ctx, const struct net_tls *t);
-/* Returns false if the peer's certificate was verified, and the newest settings of `ctx` have lost its
- * authority. Both may be NULL. It checks signatures only after such a loss, and fails on allocation failure.
- */
+/* Returns false if the peer's certificate was verified, and the newest settings of `ctx` no longer trust its
+ * certificate authority. Both may be NULL. It checks signatures only after such a loss, and fails on
+ * allocation failure. */
 bool net_tls_is_trusted(struct net_tls_context *ctx, const struct net_tls *t);
 #define NET_TLS_DISTRUSTED "the authority of its certificate is no longer in ca_file"
 /* Writes the pin of a certificate in DER, and the hash of all of it in the same form. Returns false if it

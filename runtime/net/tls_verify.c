@@ -454,7 +454,7 @@ static bool read_extensions(X509_STORE *store)
     return is_listed;
 }
 
-static int by_digest(const void *a, const void *b)
+static int compare_digests(const void *a, const void *b)
 {
     return memcmp(a, b, SHA256_DIGEST_LENGTH);
 }
@@ -471,7 +471,7 @@ static bool list_authorities(struct net_tls_context *ctx)
         is_listed = X509_digest(sk_X509_value(all, i), EVP_sha256(), ctx->authorities[ctx->authority_count++],
                                 NULL) == 1;
     sk_X509_pop_free(all, X509_free);
-    qsort(ctx->authorities, ctx->authority_count, sizeof *ctx->authorities, by_digest);
+    qsort(ctx->authorities, ctx->authority_count, sizeof *ctx->authorities, compare_digests);
     return is_listed;
 }
 
@@ -491,7 +491,7 @@ bool net_tls_trust(struct net_tls_context *ctx, const char *ca_file)
 static bool has_authority(const struct net_tls_context *ctx, const uint8_t digest[SHA256_DIGEST_LENGTH])
 {
     return ctx->authority_count > 0 && bsearch(digest, ctx->authorities, ctx->authority_count,
-                                               sizeof *ctx->authorities, by_digest) != NULL;
+                                               sizeof *ctx->authorities, compare_digests) != NULL;
 }
 
 static bool keeps_all_authorities(const struct net_tls_context *before, const struct net_tls_context *now)
@@ -502,7 +502,7 @@ static bool keeps_all_authorities(const struct net_tls_context *before, const st
     return keeps;
 }
 
-/* A resumed session has no verified chain, so the result is false for it. */
+/* Returns whether the new settings have the verified chain's authority. A resumed session has no chain. */
 static bool keeps_authority_of(const struct net_tls *t, const struct net_tls_context *now)
 {
     const STACK_OF(X509) *chain = SSL_get0_verified_chain(t->ssl);

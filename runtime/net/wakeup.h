@@ -23,7 +23,7 @@ void wakeup_close(struct wakeup *);
 
 /* [any] */
 void wakeup_send(struct wakeup *);
-/* [any] Also writes to the eventfd if a wake-up is pending, or the loop seems awake. */
+/* [any] Writes to the eventfd even if a wake-up is pending, or the loop seems awake. */
 void wakeup_force(struct wakeup *);
 
 /* Call it last before epoll_wait. Returns false if a wake-up is pending, and the loop must not sleep then. */

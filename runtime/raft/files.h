@@ -64,7 +64,7 @@ int raft_files_open(struct raft_files *f, struct disk *disk, const char *dir, sl
 int raft_files_create(struct raft_files *f, struct disk *disk, const char *dir, slice group);
 /* Makes the name of the directory durable, and the names in it. */
 int raft_files_sync_names(const struct raft_files *f);
-/* Makes the open files seal and unseal their snapshots, unless `keys` is NULL or has no key. */
+/* Makes the open files encrypt and decrypt their snapshots, unless `keys` is NULL or has no key. */
 void raft_files_use_keys(struct raft_files *f, const struct raft_log_keys *keys, slice group);
 void raft_files_close(struct raft_files *f);
 
@@ -118,7 +118,7 @@ struct raft_snapshot_file {
     struct raft_peers peers; /* ids in the caller's array */
     slice data;
     uint8_t *bytes;   /* owner of data; free it */
-    bool is_outdated; /* The loaded file is not sealed under the current key. */
+    bool is_outdated; /* The loaded file is not encrypted under the current key. */
 };
 /* The newest snapshot with an index up to `most`. -ENOENT: none. -EBADMSG: it is damaged. Names that are no
  * snapshot's are removed. */

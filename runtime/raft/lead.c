@@ -194,7 +194,7 @@ void raft_try_commit(struct raft *r)
         return;
     if (raft_map_term(&r->log, n) != r->term && !RAFT_BUG(RAFT_BUG_COMMIT_OLD_TERM))
         return;
-    raft_stop_deferring(r); /* The fsyncs have overtaken a member's receipt. */
+    raft_stop_deferring(r); /* A member's receipts lag, so commits wait for fsyncs. */
     raft_lead_commit(r, n);
 }
 

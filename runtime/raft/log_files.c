@@ -205,9 +205,11 @@ static int file_append(struct raft_log *base, slice body, int64_t wall_ns)
         return rc;
     b = last_block(l);
     /* The record is encoded in the buffer that the journal will get. */
-    struct byte_buf *run =
-        l->port != NULL ? log_runs_tail(&l->fresh, b->file, b->number, b->size, (size_t)size) : NULL;
-    uint8_t *rec = l->port == NULL ? scratch(l, (size_t)size) : run != NULL ? run->ptr + run->len : NULL;
+    struct byte_buf *extent =
+        l->port != NULL ? log_extents_tail(&l->fresh, b->file, b->number, b->size, (size_t)size) : NULL;
+    uint8_t *rec = l->port == NULL  ? scratch(l, (size_t)size)
+                   : extent != NULL ? extent->ptr + extent->len
+                                    : NULL;
     if (rec == NULL)
         return -ENOMEM;
     record_encode_message(rec, &b->sums, base->last + 1, wall_ns, SLICE_EMPTY, SLICE_EMPTY, body);
@@ -221,8 +223,8 @@ static int file_append(struct raft_log *base, slice body, int64_t wall_ns)
     ssize_t n = disk_pwrite(l->tail, rec, (size_t)size, b->size);
     if (n < 0)
         return (int)n;
-    if (run != NULL)
-        run->len += (size_t)size;
+    if (extent != NULL)
+        extent->len += (size_t)size;
     rc = log_push_place(l, (struct place){.block = b->number, .size = (uint32_t)size, .at = b->size});
     if (rc != 0)
         return rc;
@@ -269,7 +271,7 @@ int log_remove_block(struct file_log *l, size_t i)
         rc = l->edits->error;
     if (rc != 0)
         return rc;
-    log_runs_drop(&l->fresh, number);
+    log_extents_drop(&l->fresh, number);
     if (l->blocks[i].file != NULL)
         storage_file_removed(l->blocks[i].file);
     memmove(l->blocks + i, l->blocks + i + 1, (l->block_count - i - 1) * sizeof *l->blocks);
@@ -289,7 +291,7 @@ int log_cut_tail(struct file_log *l, uint64_t size)
     if (rc == 0 && l->port != NULL)
         rc = know_tail(l);
     if (rc == 0 && l->port != NULL)
-        rc = log_runs_cut(&l->fresh, b->file, b->number, size);
+        rc = log_extents_cut(&l->fresh, b->file, b->number, size);
     if (rc == 0) {
         b->size = size;
         b->dirty = true;
@@ -430,18 +432,18 @@ static void file_sync_begin(struct raft_log *base)
     l->sync_names = l->names_dirty;
     l->names_dirty = false;
     if (l->port != NULL) {
-        struct log_runs done = l->out;
+        struct log_extents done = l->out;
         l->out = l->fresh;
         l->fresh = done;
         l->fresh_is_needed = false;
     }
 }
 
-/* Fills `writes`, which has room for the runs that the storage gets and for one write more. */
+/* Fills `writes`, which has room for the extents that the storage gets and for one write more. */
 static struct raft_log_told list_writes(struct file_log *l)
 {
     for (size_t i = 0; i < l->out.count; i++) {
-        const struct log_run *r = &l->out.runs[i];
+        const struct log_extent *r = &l->out.extents[i];
         l->writes[i] =
             (struct storage_write){.file = r->file, .at = r->at, .ptr = r->bytes.ptr, .len = r->bytes.len};
     }
@@ -466,13 +468,13 @@ static int file_sync_told(struct raft_log *base, struct raft_log_told *out)
 /* The job still points to the old writes, so those are replaced only when nothing can fail any more. */
 static bool file_sync_more(struct raft_log *base, struct raft_log_told *out)
 {
-    enum { RUNS_MAX = 64 };
+    enum { EXTENTS_MAX = 64 };
     struct file_log *l = CONTAINER_OF(base, struct file_log, base);
     size_t count = l->out.count + l->fresh.count;
-    if (count > RUNS_MAX)
+    if (count > EXTENTS_MAX)
         return false;
     struct storage_write *writes = count < l->write_cap ? l->writes : malloc(2 * count * sizeof *writes);
-    bool moved = writes != NULL && log_runs_move(&l->out, &l->fresh);
+    bool moved = writes != NULL && log_extents_move(&l->out, &l->fresh);
     if (writes != l->writes)
         free(moved ? l->writes : writes);
     if (!moved)
@@ -487,7 +489,7 @@ static bool file_sync_more(struct raft_log *base, struct raft_log_told *out)
 static void file_sync_end(struct raft_log *base)
 {
     struct file_log *l = CONTAINER_OF(base, struct file_log, base);
-    log_runs_clear(&l->out);
+    log_extents_clear(&l->out);
     base->survives_kill = !l->fresh_is_needed && !l->ends_in_cut;
 }
 
@@ -523,8 +525,8 @@ static void file_close(struct raft_log *base)
     free(l->group);
     free(l->folder);
     free(l->writes);
-    log_runs_free(&l->fresh);
-    log_runs_free(&l->out);
+    log_extents_free(&l->fresh);
+    log_extents_free(&l->out);
     for (size_t i = 0; i < l->block_count; i++) {
         crypt_forget(&l->blocks[i].key.key);
         if (l->blocks[i].file != NULL)

@@ -5,7 +5,7 @@
 
 #include "raft/bug.h"
 #include "raft/log_keys.h"
-#include "raft/log_runs.h"
+#include "raft/log_extents.h"
 #include "store/format/record.h"
 
 struct place {
@@ -43,12 +43,12 @@ struct file_log {
     struct storage_port *port;   /* NULL: the log syncs itself */
     struct storage_edits *edits; /* with the port */
     bool syncs_keys;
-    bool journaled;        /* there is one; known before `port` is */
-    char *folder;          /* the group's */
-    struct log_runs fresh; /* what the next sync is to tell the journal */
-    struct log_runs out;   /* what the storage has */
-    bool fresh_is_needed;  /* a replay of the journal could drop unsynced entries while it lacks `fresh` */
-    bool ends_in_cut;      /* nothing was appended since the last cut, or since the log was opened */
+    bool journaled;           /* there is one; known before `port` is */
+    char *folder;             /* the group's */
+    struct log_extents fresh; /* what the next sync is to tell the journal */
+    struct log_extents out;   /* what the storage has */
+    bool fresh_is_needed;     /* a replay of the journal could drop unsynced entries while it lacks `fresh` */
+    bool ends_in_cut;         /* nothing was appended since the last cut, or since the log was opened */
     struct storage_write *writes;
     size_t write_cap;
     struct disk_file *tail;  /* the last block, open for writing; NULL: not open */

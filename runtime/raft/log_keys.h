@@ -36,8 +36,8 @@ int raft_log_keyring_make(const struct raft_log_keyring *k, uint32_t block, stru
 /* Appends a new key's file, and the text sealed under that key. The keyring must have a key. Returns false on
  * allocation failure. */
 bool raft_log_keyring_seal(const struct raft_log_keyring *k, slice plain, struct byte_buf *out);
-/* Appends the text of such bytes, and sets *has_old_key if it needed the previous key. After false,
- * out->failed tells an allocation failure from a wrong key. */
+/* Decrypts what raft_log_keyring_seal has written and appends the text. Sets *has_old_key if that needed the
+ * previous key. After false, out->failed tells an allocation failure from a wrong key. */
 bool raft_log_keyring_unseal(const struct raft_log_keyring *k, slice sealed, struct byte_buf *out,
                              bool *has_old_key);
 /* En- or decrypt bytes that lie at `at` of the block, in place. */

@@ -9,7 +9,7 @@
 
 void raft_map_free(struct raft_map *m)
 {
-    free(m->runs);
+    free(m->ranges);
     free(m->sizes);
     *m = (struct raft_map){0};
 }
@@ -32,17 +32,17 @@ static void grow_sizes(struct raft_map *m, size_t need)
 void raft_map_reserve(struct raft_map *m, size_t n)
 {
     grow_sizes(m, raft_map_count(m) + n);
-    ARRAY_MUST_RESERVE(m->runs, m->run_cap, m->run_count + n, 1);
+    ARRAY_MUST_RESERVE(m->ranges, m->range_cap, m->range_count + n, 1);
 }
 
 void raft_map_push(struct raft_map *m, uint64_t term, uint32_t size)
 {
-    assert(raft_map_count(m) < m->size_cap && m->run_count < m->run_cap);
+    assert(raft_map_count(m) < m->size_cap && m->range_count < m->range_cap);
     m->last++;
     m->sizes[m->last & (m->size_cap - 1)] = size;
     m->bytes += size;
-    if (m->run_count == 0 || m->runs[m->run_count - 1].term != term)
-        m->runs[m->run_count++] = (struct raft_run){m->last, term};
+    if (m->range_count == 0 || m->ranges[m->range_count - 1].term != term)
+        m->ranges[m->range_count++] = (struct raft_term_range){m->last, term};
 }
 
 void raft_map_truncate(struct raft_map *m, uint64_t last)
@@ -52,17 +52,17 @@ void raft_map_truncate(struct raft_map *m, uint64_t last)
         m->bytes -= raft_map_size(m, m->last);
         m->last--;
     }
-    while (m->run_count > 0 && m->runs[m->run_count - 1].first > last)
-        m->run_count--;
+    while (m->range_count > 0 && m->ranges[m->range_count - 1].first > last)
+        m->range_count--;
 }
 
-/* The run that holds an entry. */
-static size_t run_of(const struct raft_map *m, uint64_t index)
+/* The range that holds an entry. */
+static size_t range_of(const struct raft_map *m, uint64_t index)
 {
-    size_t lo = 0, hi = m->run_count;
+    size_t lo = 0, hi = m->range_count;
     while (hi - lo > 1) {
         size_t mid = lo + (hi - lo) / 2;
-        if (m->runs[mid].first <= index)
+        if (m->ranges[mid].first <= index)
             lo = mid;
         else
             hi = mid;
@@ -81,14 +81,14 @@ void raft_map_compact(struct raft_map *m, uint64_t index)
         m->bytes -= m->sizes[m->base_index & (m->size_cap - 1)];
     }
     if (index == m->last) {
-        m->run_count = 0;
+        m->range_count = 0;
         return;
     }
-    size_t keep = run_of(m, index + 1);
-    memmove(m->runs, m->runs + keep, (m->run_count - keep) * sizeof *m->runs);
-    m->run_count -= keep;
-    if (m->runs[0].first <= index)
-        m->runs[0].first = index + 1;
+    size_t keep = range_of(m, index + 1);
+    memmove(m->ranges, m->ranges + keep, (m->range_count - keep) * sizeof *m->ranges);
+    m->range_count -= keep;
+    if (m->ranges[0].first <= index)
+        m->ranges[0].first = index + 1;
 }
 
 void raft_map_reset(struct raft_map *m, uint64_t index, uint64_t term)
@@ -97,7 +97,7 @@ void raft_map_reset(struct raft_map *m, uint64_t index, uint64_t term)
     m->base_term = term;
     m->last = index;
     m->bytes = 0;
-    m->run_count = 0;
+    m->range_count = 0;
 }
 
 uint64_t raft_map_term(const struct raft_map *m, uint64_t index)
@@ -106,13 +106,13 @@ uint64_t raft_map_term(const struct raft_map *m, uint64_t index)
         return m->base_term;
     if (index < m->base_index || index > m->last)
         return 0;
-    return m->runs[run_of(m, index)].term;
+    return m->ranges[range_of(m, index)].term;
 }
 
-uint64_t raft_map_run_first(const struct raft_map *m, uint64_t index)
+uint64_t raft_map_first_of_term(const struct raft_map *m, uint64_t index)
 {
     assert(index > m->base_index && index <= m->last);
-    return m->runs[run_of(m, index)].first;
+    return m->ranges[range_of(m, index)].first;
 }
 
 uint32_t raft_map_size(const struct raft_map *m, uint64_t index)

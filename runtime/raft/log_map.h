@@ -1,7 +1,7 @@
 /* log_map.h: what a member knows of its log without reading it: the term and the size of each entry.
  *
- * Terms are kept as runs (they rarely change), sizes in a ring. Indexes are base + 1 .. last; the base is the
- * entry before the first, which the snapshot covers (0, term 0 without one). */
+ * Terms are kept as ranges (they rarely change), sizes in a ring. Indexes are base + 1 .. last; the base is
+ * the entry before the first, which the snapshot covers (0, term 0 without one). */
 #ifndef RAFT_LOG_MAP_H
 #define RAFT_LOG_MAP_H
 
@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct raft_run {
+struct raft_term_range {
     uint64_t first; /* index of its first entry */
     uint64_t term;
 };
@@ -18,14 +18,14 @@ struct raft_map {
     uint64_t base_index, base_term;
     uint64_t last;
     uint64_t bytes; /* of all entries */
-    struct raft_run *runs;
-    size_t run_count, run_cap;
+    struct raft_term_range *ranges;
+    size_t range_count, range_cap;
     uint32_t *sizes; /* ring, capacity a power of two; entry i lies at i & (cap - 1) */
     size_t size_cap;
 };
 
 void raft_map_free(struct raft_map *m);
-/* Room for n more entries. */
+/* Makes room for n more entries. */
 void raft_map_reserve(struct raft_map *m, size_t n);
 /* Append the entry last + 1; room was reserved. */
 void raft_map_push(struct raft_map *m, uint64_t term, uint32_t size);
@@ -44,10 +44,10 @@ static inline size_t raft_map_count(const struct raft_map *m)
 uint64_t raft_map_term(const struct raft_map *m, uint64_t index);
 static inline uint64_t raft_map_last_term(const struct raft_map *m)
 {
-    return m->run_count > 0 ? m->runs[m->run_count - 1].term : m->base_term;
+    return m->range_count > 0 ? m->ranges[m->range_count - 1].term : m->base_term;
 }
-/* The first entry of the run of one term that an entry belongs to. */
-uint64_t raft_map_run_first(const struct raft_map *m, uint64_t index);
+/* The first entry of the range of one term that an entry belongs to. */
+uint64_t raft_map_first_of_term(const struct raft_map *m, uint64_t index);
 /* Of an entry. */
 uint32_t raft_map_size(const struct raft_map *m, uint64_t index);
 

@@ -397,10 +397,10 @@ static int save_commit(struct raft_node *n)
     return rc;
 }
 
-/* After a failed write nothing is promised, stored or applied. But the host must still learn what we no
- * longer listen to and that we no longer lead, or it would be wrong about both when the node is reopened.
- * A leader's new entries are still sent, because followers take a transfer only if they have all before it.
- */
+/* Returns whether an effect is still carried out after a failed write, when nothing is promised, stored or
+ * applied. The host must still learn which subjects this member has dropped and that it no longer leads, or
+ * it would be wrong about both after a reopening. A leader's new entries are still sent, because followers
+ * accept a transfer only if they have all entries before it. */
 static bool survives_error(const struct raft_effect *f)
 {
     return f->type == RAFT_DO_UNSUBSCRIBE ||
@@ -467,7 +467,7 @@ static void settle(struct raft_node *n)
     struct later l = n->later;
     while (l.failed || l.unreadable || l.applied || l.missing > 0 || l.damaged > 0) {
         n->later = (struct later){0};
-        struct raft_event e = {.now = n->now}; /* These events are reports, so their results mean nothing. */
+        struct raft_event e = {.now = n->now}; /* The results of these reports do not matter. */
         if (l.failed) {
             e.type = RAFT_EV_DISK_FAILED;
             (void)step(n, &e, NULL);
@@ -668,7 +668,7 @@ static int load_snapshot(struct raft_node *n, const struct raft_node_config *c, 
         stored->snapshot_term = s.term;
         stored->snapshot_index = s.index;
         stored->peers = s.peers;
-        /* The next start may lack the previous key. */
+        /* The snapshot gets the current key, because the next start may lack the previous one. */
         rc = s.is_outdated ? raft_files_save_snapshot(&n->files, &s) : 0;
         free(s.bytes);
     } else if (rc == -EBADMSG) {

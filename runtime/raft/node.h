@@ -116,8 +116,8 @@ bool raft_node_sync_begin(struct raft_node *n);
 void raft_node_sync_run(struct raft_node *n);
 void raft_node_sync_end(struct raft_node *n, int64_t now);
 
-/* With a port this takes the place of run: the storage does it, and `done` is called on the port's thread,
- * for end. */
+/* With a port this takes the place of raft_node_sync_run: the storage does it, and `done` is called on the
+ * port's thread, for end. */
 void raft_node_sync_submit(struct raft_node *n, void (*done)(void *ctx), void *ctx);
 /* Adds what was asked for since then to that sync, if the storage has not begun it. Returns true if it has
  * done so; the host then owes no other sync. */

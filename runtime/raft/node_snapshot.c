@@ -41,7 +41,7 @@ void raft_node_void_drafts(struct raft_node *n)
 /* Returns true if the snapshot can share the fsyncs of the server's stop. Its log then stays until the next
  * start, because a block may go only after the fsync of the snapshot's own file. A start reads that log, so
  * it has to be short. The meta group is read before the journal's replay. */
-static bool shares_stop(const struct raft_node *n, slice state)
+static bool can_share_fsyncs_of_stop(const struct raft_node *n, slice state)
 {
     return n->port != NULL && storage_is_stopping(n->port) && n->config.raft.managed && !n->volatile_log &&
            !storage_is_scarce(storage_of(n->port)) && state.len <= SMALL_BYTES &&
@@ -56,7 +56,7 @@ enum raft_rc raft_node_snapshot(struct raft_node *n, int64_t now, slice state, b
     if (rc != RAFT_OK)
         return rc;
     /* A failed snapshot does not put the node into its error state, because the log still has all entries. */
-    const bool is_shared = shares_stop(n, state);
+    const bool is_shared = can_share_fsyncs_of_stop(n, state);
     if ((is_shared ? raft_files_journal_snapshot(&n->files, n->port, &s)
                    : raft_files_save_snapshot(&n->files, &s)) != 0)
         return RAFT_WRITE_ERROR;

@@ -13,7 +13,7 @@ void raft_node_ask_for_sync(struct raft_node *n, uint64_t op)
         n->op = op;
     if (n->told_sync || n->defers_sync)
         return;
-    /* The deferral does not count as a lag of the disk, as far as it has kept its bound. */
+    /* The deferral of the sync does not count as a lag of the disk, up to RAFT_SYNC_DEFERRAL. */
     if (n->is_deferred && n->has_unsynced)
         n->unsynced_since =
             n->now - n->unsynced_since < RAFT_SYNC_DEFERRAL ? n->now : n->unsynced_since + RAFT_SYNC_DEFERRAL;

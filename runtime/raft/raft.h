@@ -93,7 +93,7 @@ enum raft_role { RAFT_FOLLOWER, RAFT_CANDIDATE, RAFT_LEADER, RAFT_CLOSED };
 /* Answers to an event. */
 enum [[nodiscard]] raft_rc {
     RAFT_OK,
-    RAFT_NO_MEMORY,          /* Only the layers above the engine return it. */
+    RAFT_NO_MEMORY,          /* Only the layers above the engine return this result. */
     RAFT_NOT_LEADER,         /* also: the leader was overrun and has stepped down */
     RAFT_ALREADY_LEADER,     /* a leader cannot be paused */
     RAFT_CHANGE_IN_PROGRESS, /* one membership change at a time */
@@ -260,7 +260,7 @@ enum raft_event_type {
     RAFT_EV_YIELD,               /* on: campaign only after the other members have had their chance */
     RAFT_EV_RECEIPTS,            /* on: replaces raft_config.sends_receipts */
     RAFT_EV_COMMIT_WRITTEN,      /* on: replaces raft_config.commits_written */
-    RAFT_EV_ANNOUNCE_LATE,       /* on: replaces raft_config.announces_late */
+    RAFT_EV_ANNOUNCE_LATE,       /* sets raft_config.announces_late to `on` */
     RAFT_EV_HEARTBEAT,           /* the upper layer wants one sent */
     RAFT_EV_CAMPAIGN,            /* the upper layer wants us to run soon: the preferred first leader */
     RAFT_EV_RESUBSCRIBE,         /* the traffic moves to another account */

@@ -131,7 +131,7 @@ struct raft {
     uint32_t double_votes;     /* only ever moved by a deliberate bug */
     bool started, online, write_error, no_resources;
     bool retired;       /* it is an observer only because it has committed its own removal */
-    int64_t in_sync_at; /* see in_sync.h */
+    int64_t in_sync_at; /* see raft_in_sync_at */
     bool observer, learner, initializing, preferred, paused, overrun, transfer_pending;
     bool campaign_on_resume;
     bool yields; /* see RAFT_EV_YIELD */
@@ -375,8 +375,8 @@ void raft_damaged(struct raft *r, uint64_t index);
 enum raft_rc raft_hand_over(struct raft *r, const struct raft_peers *to);
 enum raft_rc raft_step_down(struct raft *r, raft_id preferred, const struct raft_peers *online);
 void raft_transfer_and_leave(struct raft *r);
-/* Names a successor for a leader that closes. */
-void raft_transfer_unstored(struct raft *r);
+/* Makes a closing leader name its successor, in an entry that it sends but does not store. */
+void raft_transfer_without_storing(struct raft *r);
 void raft_take_transfer(struct raft *r, raft_id to);
 
 /* ---- doubt.c */

@@ -81,11 +81,11 @@ static void commit_written(struct raft *r)
         return;
     bool begins_deferring = r->deferring_term != r->term;
     r->deferring_term = r->term;
-    if (begins_deferring) /* Only a heartbeat allows the deferral, so it must not wait. */
+    if (begins_deferring) /* Only a heartbeat lets followers defer their fsyncs, so it goes now. */
         r->busy_until = 0;
     raft_lead_commit(r, index);
     if (begins_deferring && r->role == RAFT_LEADER &&
-        r->commit < r->log.last) /* Otherwise the commit has sent one. */
+        r->commit < r->log.last) /* If everything is committed, the commit has sent a heartbeat already. */
         raft_heartbeat(r);
 }
 

@@ -116,7 +116,7 @@ void raft_recv_vote_request(struct raft *r, const struct raft_vote_request *q, s
         (raft_own_change_pending(r) || q->last_index == 0))
         raft_learner_ends(r);
     if (new_term && r->vote == 0 && !was_candidate && !r->observer && !r->learner && !r->paused)
-        raft_campaign_soon(r); /* Ours is the better log, or has the first try. */
+        raft_campaign_soon(r); /* This member has the better log, or is the first to campaign. */
     if (r->role == RAFT_CANDIDATE)
         break_tie(r, q);
     answer(r, q, reply, false, empty);

@@ -22,11 +22,11 @@ bool raft_entry_follows_start(const struct raft *r, uint64_t term, uint64_t inde
            (term == r->first_live.term && index >= r->first_live.index);
 }
 
-bool raft_find_leap(const struct raft *r, uint64_t *before, uint64_t *term)
+bool raft_find_term_jump(const struct raft *r, uint64_t *before, uint64_t *term)
 {
-    for (size_t i = r->log.run_count; i-- > 0;) {
-        *before = i > 0 ? r->log.runs[i - 1].term : r->log.base_term;
-        *term = r->log.runs[i].term;
+    for (size_t i = r->log.range_count; i-- > 0;) {
+        *before = i > 0 ? r->log.ranges[i - 1].term : r->log.base_term;
+        *term = r->log.ranges[i].term;
         if (*before > 0 && *term > *before + RAFT_TERM_LEAP)
             return true;
     }

@@ -9,18 +9,18 @@
 struct rewrite {
     const struct raft_log_keyring *keys;
     slice state;
-    size_t copied; /* the bytes of `state` that `out` stands for */
+    size_t copied; /* the bytes of `state` that have been written to `out` */
     struct byte_buf *out;
     bool is_outdated;
 };
 
-static bool is_private(slice name)
+static bool is_midge_pseudo_source(slice name)
 {
     return slice_eq_str(name, "$midge") || slice_eq_str(name, "$midge.facts") ||
            slice_eq_str(name, "$midge.tier");
 }
 
-/* Replaces a source, whose name and identity point into the state. A private name's length takes one byte. */
+/* Replaces a snapshot's source, whose name and identity point into the state. The length takes one byte. */
 static void replace(struct rewrite *r, slice name, slice identity, slice prefix, slice new_name, uint64_t seq,
                     const struct byte_buf *new_identity)
 {
@@ -39,7 +39,7 @@ static void seal_source(void *rewrite, slice name, uint64_t seq, slice identity)
 {
     struct rewrite *r = rewrite;
     struct byte_buf sealed = {0};
-    if (!is_private(name) || identity.len == 0)
+    if (!is_midge_pseudo_source(name) || identity.len == 0)
         return;
     r->out->failed |= !raft_log_keyring_seal(r->keys, identity, &sealed);
     replace(r, name, identity, SEALED, name, seq, &sealed);
@@ -51,10 +51,10 @@ static void unseal_source(void *rewrite, slice name, uint64_t seq, slice identit
     struct rewrite *r = rewrite;
     SCOPED_BUF plain = {0};
     bool has_old_key = false;
-    if (slice_starts(name, SEALED) && is_private(slice_from(name, SEALED.len)) &&
+    if (slice_starts(name, SEALED) && is_midge_pseudo_source(slice_from(name, SEALED.len)) &&
         raft_log_keyring_unseal(r->keys, identity, &plain, &has_old_key))
         replace(r, name, identity, SLICE_EMPTY, slice_from(name, SEALED.len), seq, &plain);
-    r->is_outdated |= has_old_key || (is_private(name) && identity.len > 0);
+    r->is_outdated |= has_old_key || (is_midge_pseudo_source(name) && identity.len > 0);
     r->out->failed |= plain.failed;
 }
 
@@ -63,7 +63,7 @@ static int rewrite_sources(struct rewrite *r, stream_state_source_fn fn)
     struct stream_state_head head;
     slice blocks;
     if (stream_state_get_head(r->state, &head, &blocks, NULL, NULL))
-        (void)stream_state_get_head(r->state, &head, &blocks, fn, r); /* It has just read the same bytes. */
+        (void)stream_state_get_head(r->state, &head, &blocks, fn, r); /* These bytes were just parsed. */
     if (r->copied > 0)
         buf_slice(r->out, slice_from(r->state, r->copied));
     return r->out->failed ? -ENOMEM : 0;

@@ -14,8 +14,8 @@
 /* Both write the changed snapshot to the empty `out`, which stays empty if nothing changes. They return 0 or
  * -ENOMEM. The caller frees `out` in either case. */
 int raft_snapshot_seal(const struct raft_log_keyring *, slice state, struct byte_buf *out);
-/* A part that no key opens stays sealed, and its reader ignores it. Sets *is_outdated if a part is plain, or
- * has needed the previous key. */
+/* A part that no key decrypts stays encrypted, and its reader ignores it. Sets *is_outdated if a part is
+ * plain, or has needed the previous key. */
 int raft_snapshot_unseal(const struct raft_log_keyring *, slice state, struct byte_buf *out,
                          bool *is_outdated);
 

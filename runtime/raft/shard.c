@@ -662,7 +662,7 @@ static void on_closed(struct net_task *task, struct net_loop *loop)
     struct raft_group *g = CONTAINER_OF(task, struct raft_group, close_task);
     if (g->proposals != NULL)
         step_proposals(g);
-    if (g->defers) { /* This empties the list, so many closing groups do not search it. */
+    if (g->defers) { /* This empties the deferred list, so that other closing groups need not search it. */
         net_disarm(loop, &g->shard->sync_timer);
         deferred_syncs_due(g->shard);
     }

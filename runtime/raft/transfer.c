@@ -62,9 +62,9 @@ enum raft_rc raft_step_down(struct raft *r, raft_id preferred, const struct raft
     return RAFT_OK;
 }
 
-/* The entry is only sent, because the log takes no more. That is as if the leader had crashed before its own
- * write. */
-void raft_transfer_unstored(struct raft *r)
+/* The entry is only sent, because the log accepts no more writes. That is as if the leader had crashed before
+ * its own write. */
+void raft_transfer_without_storing(struct raft *r)
 {
     const raft_id to = choose(r, 0, &(struct raft_peers){});
     if (to == 0)
@@ -100,7 +100,7 @@ void raft_take_transfer(struct raft *r, raft_id to)
 {
     if (r->observer || r->learner || r->role == RAFT_LEADER)
         return;
-    if (to != r->cfg.id) { /* The successor may hang. Its vote request resets this timer otherwise. */
+    if (to != r->cfg.id) { /* The successor may hang. If not, its vote request resets this timer. */
         if (!r->paused && !r->yields && !r->transfer_pending)
             raft_election_in(r,
                              FALLBACK_DELAY + (int64_t)raft_random(r, RAFT_CAMPAIGN_MAX - RAFT_CAMPAIGN_MIN));

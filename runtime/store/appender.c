@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #define HUGE_FROM    (128u << 10) /* A larger buffer lies on huge pages. */
-#define HUGE_AHEAD   (8u << 20)   /* Pages cost nothing until they are touched, but growing copies them. */
-#define HUGE_DIVISOR 64           /* Huge pages may take this part of a memory limit. */
+#define HUGE_AHEAD   (8u << 20)   /* extra room, free until it is touched; growing would copy */
+#define HUGE_DIVISOR 64           /* Huge pages may take 1/64 of a memory limit. */
 
 static size_t partial_page_bytes(const struct appender *a)
 {

@@ -65,7 +65,7 @@ void restore_free(struct restore *r)
     if (r->store != NULL)
         (void)store_destroy(r->store); /* The staging directory is removed next. */
     if (!r->in_place)
-        (void)files_remove_tree(r->disk, r->opt.staging); /* What stays is unused, and only takes room. */
+        (void)files_remove_tree(r->disk, r->opt.staging); /* Leftover files only take room. */
     backup_reader_free(&r->reader);
     buf_free(&r->deferred);
     free(r);
@@ -348,7 +348,7 @@ enum store_rc restore_new(const struct restore_options *o, struct restore **out)
         *out = r;
         return rc;
     }
-    (void)files_remove_tree(r->disk, o->staging); /* What stays is unused, and only takes room. */
+    (void)files_remove_tree(r->disk, o->staging); /* Leftover files only take room. */
     free(r);
     return rc;
 }
@@ -481,7 +481,7 @@ static enum store_rc move_into_place(struct restore *r)
     rc = files_rc(disk_sync_dir(r->disk, parent));
     /* It is not said to be there, so it must not be. Back first, so that no crash leaves a part of it. */
     if (rc != STORE_OK && disk_rename(r->disk, dir, r->opt.staging) != 0)
-        (void)files_remove_tree(r->disk, dir); /* What stays is unused, and only takes room. */
+        (void)files_remove_tree(r->disk, dir); /* Leftover files only take room. */
     r->in_place = rc == STORE_OK;
     return rc;
 }

@@ -37,7 +37,7 @@ void index_seal(const struct store_keys *keys, const struct store_host *host, st
     sodium_memzero(key, sizeof key);
 }
 
-static bool open_with(slice server_key, struct byte_buf *bytes)
+static bool decrypt_with_key(slice server_key, struct byte_buf *bytes)
 {
     uint8_t key[KEY];
     if (server_key.len == 0 || bytes->len < HEAD + TAG)
@@ -60,8 +60,8 @@ static bool open_with(slice server_key, struct byte_buf *bytes)
 
 bool index_unseal(const struct store_keys *keys, struct byte_buf *bytes)
 {
-    if (!slice_starts(buf_view(bytes), SLICE_LIT(INDEX_SEAL_MAGIC)) || open_with(keys->key, bytes) ||
-        open_with(keys->prev_key, bytes))
+    if (!slice_starts(buf_view(bytes), SLICE_LIT(INDEX_SEAL_MAGIC)) || decrypt_with_key(keys->key, bytes) ||
+        decrypt_with_key(keys->prev_key, bytes))
         return true;
     bytes->len = 0;
     return false;

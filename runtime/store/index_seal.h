@@ -14,9 +14,9 @@
 
 #define INDEX_SEAL_MAGIC "\xffMIDGE-SEALED-1"
 
-/* Seals the bytes, unless there is no key or they are empty. */
+/* Encrypts the bytes in place, unless there is no key or they are empty. */
 void index_seal(const struct store_keys *, const struct store_host *, struct byte_buf *bytes);
-/* Opens sealed bytes with the key or the previous key, and leaves plain ones as they are. It empties the
+/* Decrypts the bytes with the key or the previous key, and leaves plain ones as they are. It empties the
  * buffer, and returns false, if they are damaged or neither key fits. */
 bool index_unseal(const struct store_keys *, struct byte_buf *bytes);
 

@@ -24,8 +24,8 @@
 #define SPARE         "midge.journal.spare"
 #define AHEAD_MAX     (1u << 20)  /* bytes */
 #define SMALL_GROUP   (16u << 10) /* bytes */
-#define GROUPS_KEPT   16          /* usual groups that the buffer may hold from one segment to the next */
-#define PIECE         64          /* pages by which a file grows ahead of its entries */
+#define GROUPS_KEPT   16 /* a buffer for up to this many usual commits is kept for the next segment */
+#define PIECE         64 /* pages by which a file grows ahead of its entries */
 
 /* The `block` of a void entry without a path says what its bytes are. */
 enum { VOID_PLAIN, VOID_OLDEST, VOID_BASIS };
@@ -906,7 +906,7 @@ static int remove_segments(struct journal *j)
     for (uint64_t g = j->oldest; rc == 0 && g <= last; g++)
         rc = remove_segment(j, g, false);
     files_path(path, j->dir, SPARE);
-    (void)disk_unlink(j->disk, path); /* A file that stays is unused. */
+    (void)disk_unlink(j->disk, path); /* A leftover file is harmless. */
     return rc;
 }
 

@@ -53,7 +53,6 @@ static void set_replayed_size(struct seqmap_entry *block, uint64_t size)
     block->a = size;
 }
 
-/* Returns the block's entry. */
 static struct seqmap_entry *block_of(struct stream_survey *s, uint32_t number)
 {
     char name[32];

@@ -49,8 +49,8 @@ static bool is_unknown_version(struct fit *f, slice dir, const char *name, struc
 
 /* ---- the directory ---- */
 
-/* Every directory of a copied store is another. A directory that was moved after the crash is another too,
- * but lacks the removed files. */
+/* A changed identity alone proves nothing: all directories of a copied store have one, and so does a
+ * directory that was moved after the crash. But the latter lacks the removed files. */
 bool fit_check_identity(struct fit *f, const struct fit_path *dir, struct verdict *v)
 {
     char name[48];

@@ -56,7 +56,7 @@ static enum store_rc finish_staged(struct disk *d, const char *dir, const struct
     enum store_rc rc = match_sum(d, dir, key, "meta.inf" UPDATE_SUFFIX);
     if (rc != STORE_OK)
         return rc == STORE_NOT_FOUND ? STORE_OK : rc;
-    rc = match_sum(d, dir, key, "meta.inf"); /* If both match, the staged file may not be durable. */
+    rc = match_sum(d, dir, key, "meta.inf"); /* If both match, the staged one may not be durable. */
     return rc == STORE_NOT_FOUND ? files_finish_set(d, dir, UPDATE_SUFFIX, update_set, 2) : rc;
 }
 

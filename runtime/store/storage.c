@@ -21,7 +21,7 @@
 #define MEASURE_EACH  (64u << 10)       /* bytes of journal between two looks at the free space */
 #define FENCE_APART   INT64_C(10000000) /* ns */
 #define FENCE_BURST   100
-#define PINS_MIN      16 /* A group may pin so many files whatever the budget. */
+#define PINS_MIN      16 /* A group commit may hold this many files open, whatever the budget. */
 
 static void queue_init(struct job_queue *q)
 {
@@ -231,14 +231,14 @@ static bool only_syncs(const struct storage_job *j)
     return j->direct && j->sync && j->write_count > 0;
 }
 
-/* Returns the ticket of the writes that the job has to make durable. */
+/* Returns the number (base/shared_sync.h) that a shared sync must reach to make the job's writes durable. */
 static uint64_t ticket_of(const struct storage_job *j)
 {
     return only_syncs(j) ? j->ticket : UINT64_MAX;
 }
 
-/* Returns how many fsyncs a shared sync would save these jobs, or 0 if one has followed the first. */
-static size_t count_shareable(const struct storage *st, const struct storage_job *j)
+/* Returns how many fsyncs a sync of the file system would save these jobs, or 0 if one covers the first. */
+static size_t count_shareable_fsyncs(const struct storage *st, const struct storage_job *j)
 {
     size_t count = 0;
     if (j == NULL || shared_sync_has_passed(st->opt.disk, j->ticket))
@@ -325,9 +325,9 @@ static void add_time(struct storage *st, const struct storage_job *j)
                                                          .offset = (uint64_t)env_wall_ns(st->opt.env)});
 }
 
-/* Brings the files up to a job that the journal has, except for its `edits`. The writes come first, while
- * their files are open. A replay would repeat them, so they stay if the rest lacks descriptors. */
-static int follow_journal(struct storage *st, struct storage_job *j)
+/* Applies a job that is durable in the journal to the files, except for its `edits`. The writes come first,
+ * while their files are open. A replay would repeat them, so they stay if the rest lacks descriptors. */
+static int apply_journaled_job(struct storage *st, struct storage_job *j)
 {
     int rc = writes_late(j) ? write_all(j) : 0;
     if (rc < 0)
@@ -339,23 +339,23 @@ static int follow_journal(struct storage *st, struct storage_job *j)
     return rc;
 }
 
-/* A write that follows the journal cannot be refused any more, so its file gets a descriptor before. A stop
- * sends no replies, and must keep the last writes of all streams in one group. */
-static bool needs_pin(const struct storage_job *j)
+/* A job cannot be refused after the journal write, so its file needs a descriptor before. A stop needs none:
+ * it sends no replies, and must keep the last writes of all streams in one group commit. */
+static bool needs_early_descriptor(const struct storage_job *j)
 {
     return j->ahead.count > 0 && j->write_count > 0 && !j->writes[0].file->storage->is_stopping;
 }
 
-static int pin_late_write(const struct storage_job *j)
+static int pin_descriptor_for_job(const struct storage_job *j)
 {
-    if (!needs_pin(j) || j->writes[0].file->is_pinned)
+    if (!needs_early_descriptor(j) || j->writes[0].file->is_pinned)
         return 0;
     const int rc = descriptors_pin(j->writes[0].file->file);
     j->writes[0].file->is_pinned = rc == 0;
     return rc;
 }
 
-static void unpin_late_writes(const struct storage_job *j)
+static void unpin_job_descriptors(const struct storage_job *j)
 {
     for (; j != NULL; j = j->next) {
         if (j->write_count > 0 && j->writes[0].file->is_pinned) {
@@ -377,7 +377,7 @@ static void sync_by_journal(struct storage *st, struct storage_job *jobs)
     }
     for (struct storage_job *j = jobs; rc == 0 && j != NULL; j = j->next) {
         if (can_journal(j))
-            j->rc = pin_late_write(j);
+            j->rc = pin_descriptor_for_job(j);
         if (can_journal(j))
             j->rc = storage_edits_list(st, &j->ahead);
         if (can_journal(j))
@@ -402,13 +402,13 @@ static void sync_by_journal(struct storage *st, struct storage_job *jobs)
         if (!can_journal(j))
             continue;
         j->journaled = rc == 0;
-        j->rc = rc == 0 ? follow_journal(st, j) : rc;
+        j->rc = rc == 0 ? apply_journaled_job(st, j) : rc;
         if (rc < 0 && j->edits.count > 0 && !writes_late(j)) {
             j->rc = storage_edits_without_journal(st, j, rc);
             j->journaled = j->rc == 0;
         }
     }
-    unpin_late_writes(jobs);
+    unpin_job_descriptors(jobs);
 }
 
 static void sync_each(struct storage_job *jobs, struct storage_file *files)
@@ -509,7 +509,7 @@ static void complete_jobs(struct storage *st, struct storage_job *jobs)
             st->failed_jobs++;
             storage_edits_note_failure(st, &jobs->edits, jobs->rc);
             if (jobs->safe && jobs->journaled)
-                storage_edits_keep_names(st, &jobs->edits);
+                storage_edits_sync_block_files(st, &jobs->edits);
             storage_check_space(st);
         }
         deliver(st, jobs);
@@ -599,7 +599,7 @@ static void run_group(struct storage *st, struct storage_job *jobs)
     if (needs_journal)
         sync_by_journal(st, jobs);
     if (st->opt.wake_bulk == NULL)
-        shared_sync_run(st->opt.disk, count_shareable(st, jobs));
+        shared_sync_run(st->opt.disk, count_shareable_fsyncs(st, jobs));
     sync_each(jobs, files);
     if (st->opt.parallel)
         gather_end(&st->gather, st->requests, atomic_exchange(&st->early_requests, 0), monotonic_ns());
@@ -608,13 +608,13 @@ static void run_group(struct storage *st, struct storage_job *jobs)
         storage_retire_after_group(st);
 }
 
-/* Runs the jobs in order. They form one group, unless their pins would exceed the budget of descriptors. */
+/* Runs the jobs in order. They form one group commit, unless that needs too many descriptors. */
 static void run_groups(struct storage *st, struct storage_job *jobs)
 {
     while (jobs != NULL) {
         struct storage_job *group = jobs, **end = &group;
         for (size_t pins = 0, most = PINS_MIN; *end != NULL; end = &(*end)->next) {
-            pins += needs_pin(*end);
+            pins += needs_early_descriptor(*end);
             if (pins > most && pins > (most = descriptors_budget(st->opt.disk)))
                 break;
         }

@@ -1,12 +1,12 @@
 /* storage.h: makes writes durable, many at a time (group commit).
  *
- * Stores hand over runs of bytes for their blocks, and edits of their small files (storage_edit.h). A storage
- * gathers what all stores have handed over meanwhile, writes it, syncs once, and completes the jobs in the
- * order of their submission, those that only append first. One group is in work while the next one gathers. A
- * group is written to its files and to the shared journal. Only the journal is synced, and the files follow
- * in the background. A large write syncs its own file instead. A crash leaves what was acknowledged in the
- * files or in the journal: storage_open repeats the edits, and file_store_open puts journalled bytes back
- * into the blocks.
+ * Stores hand over extents of bytes for their blocks, and edits of their small files (storage_edit.h). A
+ * storage gathers what all stores have handed over meanwhile, writes it, syncs once, and completes the jobs
+ * in the order of their submission, those that only append first. One group is in work while the next one
+ * gathers. A group is written to its files and to the shared journal. Only the journal is synced, and the
+ * files follow in the background. A large write syncs its own file instead. A crash leaves what was
+ * acknowledged in the files or in the journal: storage_open repeats the edits, and file_store_open puts
+ * journalled bytes back into the blocks.
  *
  * Threads. storage_run is called by one thread at a time (a storage thread, or the only thread there is).
  * With `wake_bulk` there is another one beside it, for storage_run_bulk. That thread takes the large writes
@@ -97,7 +97,7 @@ uint64_t storage_generation(const struct storage *);
 /* [any] */
 enum storage_origin storage_origin(const struct storage *);
 
-/* Every job that is not detached must be completed. Runs the others, syncs all files that lag behind the
+/* Every job that is not detached must be completed. Extents the others, syncs all files that lag behind the
  * journal, removes the journal, and frees the storage. */
 int storage_close(struct storage *);
 

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 #define REMAINS_MAX 1024
-#define DIRECT_MAX  8          /* So many edits of a job may create their files without a rename. */
+#define DIRECT_MAX  8          /* The most edits of one job that may create their files without a rename. */
 #define EDIT_MAX    (1u << 30) /* bytes */
 #define SECTOR      512u       /* bytes */
 
@@ -228,7 +228,7 @@ bool storage_has_removal(struct storage *st, const char *path)
     return has;
 }
 
-bool storage_owes_removal(struct storage *st, const char *dir)
+bool storage_will_retry_removal(struct storage *st, const char *dir)
 {
     struct storage_file *f = storage_edited_file(st, slice_str(dir), false);
     if (f == NULL)
@@ -327,7 +327,7 @@ static void note_edit(struct storage *st, const struct journal_entry *e, int rc)
     storage_file_unref(f);
 }
 
-void storage_edits_keep_names(struct storage *st, const struct storage_edits *l)
+void storage_edits_sync_block_files(struct storage *st, const struct storage_edits *l)
 {
     pthread_mutex_lock(&st->edit_lock);
     for (size_t i = 0; i < l->count; i++) {
@@ -392,8 +392,8 @@ static int stage_replacement(struct storage *st, const struct journal_entry *e)
 }
 
 /* Returns how many of the first edits may create a missing file under its own name, which saves the rename.
- * Nothing reads a new directory before its meta.inf, or a first blocks.db before its witness. */
-static size_t count_direct(const struct storage_edits *l)
+ * Nothing reads a new directory before its meta.inf, or a first blocks.db before it is recorded. */
+static size_t count_direct_creations(const struct storage_edits *l)
 {
     size_t count = 0;
     if (l->items[0].kind != JOURNAL_MKDIR)
@@ -439,7 +439,7 @@ static void unstage(struct storage *st, const struct storage_edits *l, const boo
     for (size_t i = l->count; i-- > 0;) {
         name_staged(&l->items[i], staged);
         if (journal_replaces(&l->items[i]))
-            /* A file that stays is overwritten by the next one. */
+            /* If the unlink fails, the next staged file overwrites this one. */
             (void)disk_unlink(st->opt.disk, i < DIRECT_MAX && created[i] ? path_of(&l->items[i]) : staged);
         else if (l->items[i].kind == JOURNAL_MKDIR)
             (void)disk_rmdir(st->opt.disk, path_of(&l->items[i]));
@@ -485,8 +485,8 @@ static bool replaces_metadata(const struct storage_edits *l, char dir[DISK_PATH_
  * page, and after a power cut the replay repairs it.
  */
 
-/* A running server writes only what a device cannot tear, because its files can outlive their journal, as in
- * a copy. */
+/* Returns whether the edits may be written in place. A running server does that only for sizes that a device
+ * cannot tear, because its files can outlive their journal, as in a copy. */
 static bool are_small_files(const struct storage *st, const struct storage_edits *l, bool is_stopping)
 {
     bool are = !storage_is_scarce(st);
@@ -502,8 +502,8 @@ static bool are_small_files(const struct storage *st, const struct storage_edits
 
 enum overwritten { OVERWRITTEN, UNTOUCHED, SPOILED };
 
-/* Only a log may shrink, because its reader ignores a stale end. A file whose fsync has failed needs a new
- * inode. */
+/* Overwrites a small file in place. Only a log may shrink, because its reader ignores a stale end. A file
+ * whose fsync has failed needs a new inode. */
 static enum overwritten overwrite(struct storage *st, const struct journal_entry *e, int flags)
 {
     struct disk_file *file;
@@ -522,9 +522,9 @@ static enum overwritten overwrite(struct storage *st, const struct journal_entry
     return !fits ? UNTOUCHED : is_written && is_closed ? OVERWRITTEN : SPOILED;
 }
 
-/* An edit that fails is owed, so the journal stays unless a later attempt succeeds. Returns false and changes
- * nothing if the job is to be staged instead, so that its failure leaves the files of a running server as
- * they were. */
+/* Applies the edits in place. A failed edit is retried later, and the journal stays until that succeeds.
+ * Returns false and changes nothing if the job is to be staged instead, so that its failure leaves the files
+ * of a running server as they were. */
 static bool apply_in_place(struct storage *st, const struct storage_edits *l, int *first_rc)
 {
     const bool is_stopping = st->is_stopping;
@@ -553,7 +553,7 @@ static int apply_staged(struct storage *st, const struct storage_edits *l)
     char dir[DISK_PATH_MAX];
     struct path_lock lock;
     bool created[DIRECT_MAX] = {};
-    const size_t direct = count_direct(l);
+    const size_t direct = count_direct_creations(l);
     int rc = 0;
     for (size_t i = 0; rc == 0 && i < l->count; i++)
         rc = stage(st, &l->items[i], i < direct ? &created[i] : NULL);

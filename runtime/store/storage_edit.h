@@ -61,11 +61,11 @@ struct storage *storage_of(const struct storage_port *);
 /* [any] Reports that a message was erased, of which the journal may have a copy. After a later storage_tick,
  * and at most every five seconds, the storage retires and unlinks all its segments. */
 void storage_note_erase(struct storage *);
-/* [any] Has the present segments unlinked at once, and returns a ticket for storage_has_shed. Requests that
- * arrive meanwhile share the next such work. */
-uint64_t storage_shed(struct storage *);
-/* [any] Returns whether that work is done. It is for the ticket 0. A failed attempt is repeated. */
-bool storage_has_shed(struct storage *, uint64_t ticket);
+/* [any] Starts to delete the journal's present segments, and returns a ticket for
+ * storage_segments_are_dropped. Requests that arrive meanwhile share the next deletion. */
+uint64_t storage_drop_segments(struct storage *);
+/* [any] Returns whether this ticket's segments are deleted; true for 0. A failed attempt is repeated. */
+bool storage_segments_are_dropped(struct storage *, uint64_t ticket);
 /* Runs the storage's periodic work. One thread calls it every second, with the monotonic time in ns. It also
  * has the segments removed when they are much larger than the present load needs. */
 void storage_tick(struct storage *, int64_t now);

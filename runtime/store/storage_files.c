@@ -13,8 +13,8 @@
 
 #define SYNCS_PER_STEP 64 /* The files of an old segment, or released ones, that one step syncs. */
 #define STATS_PER_FSYNC \
-    128 /* A file that a shared sync has covered needs a stat, of which so many count as an fsync. */
-#define FILES_PER_STEP 1024 /* The files of an old segment that one step looks at. */
+    128 /* A file that a shared sync has covered needs only a stat. This many stats count as one fsync. */
+#define FILES_PER_STEP 1024 /* The most files of an old journal segment that one step examines. */
 /* The least time in ns between two retirements that erases cause. */
 #define ERASE_RETIRE_INTERVAL_NS INT64_C(5000000000)
 /* With this many segments, group commits wait for the oldest to retire. */
@@ -496,8 +496,8 @@ void storage_tick(struct storage *st, int64_t now)
     if (quiet < QUIET_DUE && atomic_compare_exchange_strong(&st->quiet, &quiet, quiet + 1) &&
         quiet + 1 == QUIET_DUE && st->opt.wake != NULL)
         st->opt.wake(st->opt.wake_ctx);
-    /* An erase waits for a ticket that is a tick old, so a failure may have stopped its steps. */
-    const bool is_overdue = !storage_has_shed(st, st->tick.shed_requested);
+    /* An erase has waited for a whole tick, so a failure may have stopped the deletion of the segments. */
+    const bool is_overdue = !storage_segments_are_dropped(st, st->tick.shed_requested);
     st->tick.shed_requested = atomic_load(&st->shed_requested);
     if (now >= st->tick.shed_after && atomic_exchange(&st->erased, false))
         st->tick.shed_after = now + ERASE_RETIRE_INTERVAL_NS;
@@ -509,7 +509,7 @@ void storage_tick(struct storage *st, int64_t now)
         st->opt.wake(st->opt.wake_ctx);
 }
 
-uint64_t storage_shed(struct storage *st)
+uint64_t storage_drop_segments(struct storage *st)
 {
     const uint64_t ticket = atomic_fetch_add(&st->shed_requested, 1) + 1;
     atomic_store(&st->shed_due, true);
@@ -518,32 +518,32 @@ uint64_t storage_shed(struct storage *st)
     return ticket;
 }
 
-bool storage_has_shed(struct storage *st, uint64_t ticket)
+bool storage_segments_are_dropped(struct storage *st, uint64_t ticket)
 {
     return atomic_load(&st->shed_done) >= ticket;
 }
 
-static bool is_shedding(const struct storage *st)
+static bool is_dropping_segments(const struct storage *st)
 {
     return st->dirty != NULL && st->dirty->next != NULL && st->dirty->generation <= st->shed_through;
 }
 
-static void note_shed(struct storage *st)
+static void note_segments_dropped(struct storage *st)
 {
-    if (!is_shedding(st))
+    if (!is_dropping_segments(st))
         atomic_store(&st->shed_done, st->shed_ticket);
 }
 
 void storage_shed_segments(struct storage *st)
 {
-    if (!atomic_load(&st->shed_due) || is_shedding(st))
+    if (!atomic_load(&st->shed_due) || is_dropping_segments(st))
         return;
     atomic_store(&st->shed_due, false);
     const uint64_t ticket = atomic_load(&st->shed_requested);
     st->shed_through = journal_generation(st->journal);
     if (journal_end_reuse(st->journal) == 0 && begin_segment(st) == 0) {
         st->shed_ticket = ticket;
-        note_shed(st);
+        note_segments_dropped(st);
         return;
     }
     st->journal_broken = true; /* The next group tries a new segment, and reports the error. */
@@ -678,7 +678,7 @@ static int retire_oldest(struct storage *st)
     pthread_mutex_unlock(&st->claim_lock);
     if (rc == 0) {
         drop_oldest_list(st);
-        note_shed(st);
+        note_segments_dropped(st);
     }
     return rc;
 }

@@ -89,7 +89,7 @@ struct storage_job {
     enum { JOB_PLAIN, JOB_RECREATES, JOB_REMOVAL_SYNCED, JOB_DELIVERED } stage;
     uint64_t group;       /* the number of the group that takes it; 0: it is held, or for the bulk thread */
     uint64_t bulk_before; /* for follows_bulk */
-    uint64_t ticket;      /* of all writes before the job (base/shared_sync.h) */
+    uint64_t ticket;      /* the shared_sync_ticket of all writes before the job */
     int rc;
 };
 
@@ -99,7 +99,7 @@ static inline bool storage_lacks_descriptors(int rc)
 }
 
 /* [any thread] Returns true if the removal of that directory has failed, and the storage will repeat it. */
-bool storage_owes_removal(struct storage *, const char *dir);
+bool storage_will_retry_removal(struct storage *, const char *dir);
 
 /* There is no storage thread: storage_submit has done the job when it returns. */
 bool storage_is_inline(const struct storage_port *);

@@ -60,7 +60,7 @@ struct storage_file {
     /* The generation of the dirty list that the file joined last. It belongs to the thread of storage_run. */
     uint64_t listed;
     uint64_t group_ticket; /* The ticket of the writes that the running group syncs. */
-    bool is_pinned; /* The running group holds its descriptor. It belongs to the thread of storage_run. */
+    bool is_pinned;        /* [the thread of storage_run] The running group commit holds the descriptor. */
     /* The file is part of the running group. This field and the next two belong to the thread that runs the
      * store's job. */
     bool in_group;
@@ -100,7 +100,7 @@ struct storage_port {
     struct job_queue done;    /* under the storage's lock */
     pthread_cond_t completed; /* each port has its own, so that a completion wakes no other port's owner */
     bool plugged, owes_wake;  /* These belong to the port's owner. See storage_plug. */
-    bool is_stopping;         /* This belongs to the port's owner too. See storage_begin_stop. */
+    bool is_stopping;         /* This field belongs to the port's owner too. See storage_begin_stop. */
 };
 
 struct storage {
@@ -152,12 +152,12 @@ struct storage {
         int64_t shed_after, review_after;
         /* The values of `journaled` at the last size review and when all segments were last dropped. */
         uint64_t at_review, at_shed;
-        uint64_t shed_requested; /* its value at the last tick */
+        uint64_t shed_requested; /* the value of `shed_requested` at the last tick */
     } tick;                      /* belongs to storage_tick's thread */
     /* The seconds since the last group of the journal, up to QUIET_DONE; see storage_confirm_journal. */
     atomic_uint quiet;
-    _Atomic uint64_t shed_requested, shed_done; /* the last tickets of storage_shed */
-    uint64_t shed_ticket;                       /* becomes `shed_done` when those segments are gone */
+    _Atomic uint64_t shed_requested, shed_done; /* the last tickets of storage_drop_segments */
+    uint64_t shed_ticket;  /* becomes `shed_done` when the segments that are being deleted are gone */
     uint64_t shed_through; /* the segments up to this generation are unlinked as soon as possible */
 
     _Atomic uint64_t scarce_segment; /* while space is scarce: the size at which a segment is full; else 0 */
@@ -225,7 +225,7 @@ void storage_confirm_journal(struct storage *st);
 bool storage_retire_step(struct storage *st);
 /* [bulk thread] Syncs some files of the segment that is retiring. Returns false if there is none. */
 bool storage_sync_retiring(struct storage *st);
-/* Offers the fsyncs that all segments still need to a shared sync. */
+/* Tries to replace the fsyncs that all segments still need by one sync of the file system. */
 void storage_share_syncs(struct storage *st);
 /* Syncs the files of all segments, and retires all segments except the current one. */
 int storage_retire_all(struct storage *st);
@@ -250,9 +250,9 @@ int storage_edits_apply(struct storage *st, const struct storage_edits *);
 int storage_edits_without_journal(struct storage *st, struct storage_job *, int rc);
 /* Records that a job has failed, if it removes a directory. */
 void storage_edits_note_failure(struct storage *, const struct storage_edits *, int rc);
-/* For a failed job whose records stay: has the name and the key of their block synced before the journal
- * forgets them. Both files exist already. */
-void storage_edits_keep_names(struct storage *, const struct storage_edits *);
+/* For a failed job whose records stay: makes sure that their block's name and key file are synced before the
+ * journal forgets them. Both files exist already. */
+void storage_edits_sync_block_files(struct storage *, const struct storage_edits *);
 /* Adds the paths of the edits to the current segment's list. Call it before they are written to the journal,
  * because a failed write may still leave them there. */
 int storage_edits_list(struct storage *st, const struct storage_edits *);

@@ -28,7 +28,7 @@ struct replay {
     struct storage *storage;
     struct table later;   /* The paths whose earlier edits are superseded. */
     struct table changed; /* the files and directories to sync */
-    uint64_t ticket;      /* of the repeated edits (base/shared_sync.h) */
+    uint64_t ticket;      /* the shared_sync_ticket of the replayed edits */
     struct named *next;   /* The next item of `changed` to sync. */
 };
 

@@ -9,7 +9,7 @@
 #include "store/storage_private.h"
 
 #define RESERVE_FILE     "midge.reserve"
-#define START_FILE       "midge.reserve.start" /* It has half the size of the reserve. */
+#define START_FILE       "midge.reserve.start" /* This file has half the size of the reserve. */
 #define HEADROOM_MAX     (UINT64_C(64) << 20)
 #define HEADROOM_PART    8                     /* On a small disk, the headroom is 1/8 of the disk. */
 #define RESERVE_PART     4                     /* The reserve is 1/4 of the headroom. */
@@ -33,7 +33,7 @@ void storage_drop_reserve(struct storage *st)
 
 /* Returns whether the file has its space. A file system that cannot allocate ahead leaves it empty, which
  * counts too. The headroom still applies there. */
-static bool take_file(struct storage *st, const char *name, uint64_t size)
+static bool preallocate_file(struct storage *st, const char *name, uint64_t size)
 {
     char path[DISK_PATH_MAX];
     struct disk_file *f;
@@ -52,8 +52,9 @@ static void adjust_reserve(struct storage *st, uint64_t space, uint64_t headroom
         drop_file(st, RESERVE_FILE);
         storage_warn(st, "JetStream has released its reserve of space: the disk of \"%s\" is full", st->dir);
     } else if (!st->has_reserve && space >= headroom && space < AMPLE_FREE_BYTES) {
-        st->has_reserve = take_file(st, RESERVE_FILE, headroom / RESERVE_PART);
-        (void)take_file(st, START_FILE, headroom / RESERVE_PART / 2); /* A start tries without it too. */
+        st->has_reserve = preallocate_file(st, RESERVE_FILE, headroom / RESERVE_PART);
+        (void)preallocate_file(st, START_FILE,
+                               headroom / RESERVE_PART / 2); /* A start also tries without it. */
     }
     st->adjusts_reserve = false;
 }

@@ -70,7 +70,7 @@ enum claim_verdict {
 struct tier_claim claim_of(const struct manifest *);
 enum claim_verdict claim_prove(struct tier_service *, struct tier_claim *, struct bucket_error *);
 /* Sets *is_outdated to whether the bucket has a later checkpoint of the claim's own history, after a proof
- * has refused the claim. Another bucket and a rehearsal have none. */
+ * has refused the claim. The result is false for another bucket, and for the rehearsal of a recovery. */
 bool claim_find_later_history(struct tier_service *, struct tier_claim *, enum claim_verdict,
                               bool *is_outdated, struct bucket_error *);
 /* Sets *found to whether the bucket has a marker object with this suffix for the claim's checkpoint. */

@@ -116,7 +116,7 @@ static void delete_chain(struct tier_service *s, struct cached_part *p)
     for (struct cached_part *next; p != NULL; p = next) {
         next = p->older;
         if (path_of(s, p->file, path))
-            (void)disk_unlink(s->env->disk, path); /* A file that stays is unused. */
+            (void)disk_unlink(s->env->disk, path); /* A leftover file is harmless. */
         free(p);
     }
 }

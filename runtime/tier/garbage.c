@@ -67,8 +67,8 @@ static void deletion_done(struct tier_job *job)
     free(d);
 }
 
-/* Returns the running time of the last release, or 0. TIER_CLOSE releases objects with the time 1. */
-static int64_t last_release(const struct manifest *m)
+/* Returns the running time when a checkpoint last dropped an object, or 0. TIER_CLOSE uses the time 1. */
+static int64_t last_object_release_time(const struct manifest *m)
 {
     int64_t last = 0;
     for (const struct tier_garbage *g = m->garbage; g < m->garbage + m->garbage_count; g++)
@@ -78,7 +78,7 @@ static int64_t last_release(const struct manifest *m)
 
 void tier_set_clock(struct tier *t)
 {
-    int64_t last = last_release(&t->manifest), wall = env_wall_ns(t->service->env);
+    int64_t last = last_object_release_time(&t->manifest), wall = env_wall_ns(t->service->env);
     t->clock = last > 0 ? last : wall > 2 ? wall : 2;
     t->clock_at = env_mono_ns(t->service->env);
 }
@@ -112,8 +112,8 @@ static bool lists_erased_segment(const struct manifest *m, const struct tier_gar
     return false;
 }
 
-/* Returns whether the operator has given the object up, by a reclaim or by a lower limit. A limit does not
- * stand for removals whose replacements wait for their upload. */
+/* Returns whether the operator has given the object up, by `tier reclaim` or by lowering a limit. A lower
+ * limit does not count for messages whose replacements still wait for their upload. */
 static bool is_given_up(const struct tier *t, const struct tier_garbage *g)
 {
     return tier_reclaims(t, g) ||

@@ -7,7 +7,7 @@
 #include "store/loss.h"
 #include "tier/tier_private.h"
 
-static bool has_fewer_locally(struct tier *t, const struct tier_segment *s)
+static bool has_fewer_messages_locally(struct tier *t, const struct tier_segment *s)
 {
     return tier_local_gaps(t, (struct store_range){s->first, s->last}, NULL, NULL) < s->msgs;
 }
@@ -22,9 +22,9 @@ static void find_incomplete(struct tier *t)
     for (size_t i = m->count; i-- > 0 && m->segments[i]->last > max_u64(m->evicted, t->incomplete);) {
         const struct tier_segment *s = m->segments[i];
         bool is_beyond = s->last > local_state(t).last;
-        if (s->first > through || (is_beyond && t->view.replicated)) /* A catch-up brings its messages. */
+        if (s->first > through || (is_beyond && t->view.replicated)) /* A catch-up will bring them. */
             continue;
-        if (is_beyond || (s->last <= m->confirmed && !s->stale && has_fewer_locally(t, s)))
+        if (is_beyond || (s->last <= m->confirmed && !s->stale && has_fewer_messages_locally(t, s)))
             t->incomplete = s->last;
         else if (s->stale)
             t->uncompared = max_u64(t->uncompared, s->last);
@@ -48,7 +48,7 @@ enum store_rc tier_compare_disk(struct tier *t)
     return rc == STORE_OK ? tier_save_now(t) : rc;
 }
 
-void tier_compare_copy(struct tier *t)
+void tier_compare_local_store(struct tier *t)
 {
     t->uncompared = UINT64_MAX;
     find_incomplete(t);
@@ -74,7 +74,7 @@ static const struct tier_segment *next_to_evict(const struct tier *t)
 
 /* Returns the part of a range that the local store has lost to damage, as far as its record of losses tells.
  * The store counts a damaged message until it has read its blocks again. */
-static struct store_range lost_within(const struct tier *t, struct store_range r)
+static struct store_range lost_part_of_range(const struct tier *t, struct store_range r)
 {
     const struct store_range lost = store_loss_of(t->local).span;
     r = (struct store_range){max_u64(r.first, lost.first), min_u64(r.last, lost.last)};
@@ -90,7 +90,7 @@ void tier_notice_damage(struct tier *t)
         bytes + ranges == t->lost_bytes)
         return;
     t->lost_bytes = bytes + ranges;
-    const struct store_range lost = lost_within(t, (struct store_range){m->evicted + 1, m->confirmed});
+    const struct store_range lost = lost_part_of_range(t, (struct store_range){m->evicted + 1, m->confirmed});
     const struct tier_segment *s = NULL;
     for (size_t i = manifest_position(m, lost.first); i < m->count && m->segments[i]->first <= lost.last; i++)
         s = m->segments[i];
@@ -103,7 +103,8 @@ void tier_notice_damage(struct tier *t)
 bool tier_disk_may_lack(struct tier *t, const struct tier_segment *s)
 {
     return s->first > t->manifest.split && s->first <= max_u64(t->incomplete, t->uncompared) &&
-           (has_fewer_locally(t, s) || lost_within(t, (struct store_range){s->first, s->last}).first != 0);
+           (has_fewer_messages_locally(t, s) ||
+            lost_part_of_range(t, (struct store_range){s->first, s->last}).first != 0);
 }
 
 const struct tier_segment *tier_awaited_segment(struct tier *t)
@@ -156,7 +157,7 @@ static uint64_t find_gap(struct tier *t, const struct tier_segment *s, struct st
     struct gap_search g = {s, 0};
     r = (struct store_range){max_u64(r.first, s->first), min_u64(r.last, s->last)};
     (void)tier_local_gaps(t, r, find_live_in_gap, &g);
-    return s->msgs == 0 ? 0 : g.found != 0 ? g.found : lost_within(t, r).first;
+    return s->msgs == 0 ? 0 : g.found != 0 ? g.found : lost_part_of_range(t, r).first;
 }
 
 const char *tier_explain_wait(struct tier *t, const struct tier_segment *s)
@@ -170,7 +171,7 @@ const char *tier_explain_wait(struct tier *t, const struct tier_segment *s)
     return t->wait_text.text;
 }
 
-bool tier_passes_gap(struct tier *t, struct store_range r)
+bool tier_read_skipped_gap(struct tier *t, struct store_range r)
 {
     const struct manifest *m = &t->manifest;
     tier_notice_damage(t);
@@ -208,11 +209,11 @@ static bool segments_cover(struct tier *t, struct store_range lost)
     const struct manifest *m = &t->manifest;
     const struct tier_segment *first = manifest_find(m, lost.first), *last = manifest_find(m, lost.last);
     return first != NULL && last != NULL && first->first > m->evicted && last->last <= t->incomplete &&
-           has_fewer_locally(t, first) && has_fewer_locally(t, last);
+           has_fewer_messages_locally(t, first) && has_fewer_messages_locally(t, last);
 }
 
 /* Makes the local store forget a loss once the tier serves those messages. */
-static void settle_loss(struct tier *t)
+static void forget_loss_if_covered(struct tier *t)
 {
     const struct store_range lost = store_loss_of(t->local).span, covered = t->covered_loss;
     if (lost.first == 0 || t->view.replicated)
@@ -232,7 +233,7 @@ void tier_compare_turn(struct tier *t)
     const uint64_t incomplete = t->incomplete, uncompared = t->uncompared;
     tier_notice_damage(t);
     if (t->incomplete > 0)
-        settle_loss(t);
+        forget_loss_if_covered(t);
     if (t->incomplete > 0 && t->view.replicated && tier_is_time(t, t->leading.compare_at)) {
         t->leading.compare_at = t->view.now + NS_PER_SECOND;
         tier_turn_in(t, NS_PER_SECOND);

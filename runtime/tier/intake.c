@@ -25,7 +25,7 @@ static enum store_rc announce_next_objects(struct intake *in)
 {
     struct manifest *m = &in->manifest;
     m->pending = (struct tier_object){.version = ++m->version};
-    m->pending_more = TIER_RUN_MAX - 1;
+    m->pending_more = TIER_WAVE_MAX - 1;
     env_random(in->service->env, &m->pending.nonce, sizeof m->pending.nonce);
     return reaper_note_intake(in->service, m, in->dir);
 }

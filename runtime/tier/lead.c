@@ -117,8 +117,9 @@ void tier_watch_disk(struct tier *t)
         t->options.wake(t->options.hooks.ctx);
 }
 
-/* A segment from the future counts as old, because the clock has been set back by an unknown time. */
-static bool has_local_age(struct tier *t, const struct tier_segment *s)
+/* Returns whether the segment is older than the age up to which messages stay on the disk. A segment from the
+ * future counts as old, because the clock has been set back by an unknown time. */
+static bool is_past_local_age(struct tier *t, const struct tier_segment *s)
 {
     return wrap_sub(s->newest_ts, t->view.wall) > CLOCK_TOLERANCE ||
            tier_is_time(t, t->view.now + t->settings.local_age - age_of(t, s->newest_ts));
@@ -135,7 +136,7 @@ static size_t end_of_segments_to_evict(struct tier *t)
     for (; i < m->count && m->segments[i]->last <= m->confirmed; i++) {
         const struct tier_segment *s = m->segments[i];
         bool goes = s->last <= m->evicted || (c->local_bytes >= 0 && bytes > (uint64_t)c->local_bytes) ||
-                    (c->local_age > 0 && has_local_age(t, s)) || (i == first && must_free_disk(t));
+                    (c->local_age > 0 && is_past_local_age(t, s)) || (i == first && must_free_disk(t));
         if (!goes && !(s->stale && t->troubles[TIER_READING].backoff.failures > 0))
             break;
         bytes -= min_u64(bytes, s->bytes);
@@ -156,7 +157,7 @@ static void evict(struct tier *t, size_t end)
             drop_empty_segments(t, i);
             return;
         }
-        if (s->lost) /* The object may come back. */
+        if (s->lost) /* A lost object may come back, so the segment stays. */
             tier_turn_in(t, INSPECTION_VALID);
         if ((s->stale && s->first > t->incomplete) || s->lost)
             break;
@@ -249,9 +250,9 @@ static bool is_upload_due(struct tier *t)
     return pending >= SMALL_UPLOAD || tier_is_time(t, t->leading.small_upload_at);
 }
 
-/* Starts the upload of a run of consecutive segments. The part of the backlog that will be evicted at once
+/* Starts the upload of a wave of consecutive segments. The part of the backlog that will be evicted at once
  * may go into larger segments. If the manifest has a purge whose replacing messages are not uploaded yet
- * (frozen.h), the run leaves room for new messages, so that it can reach the stream's end. */
+ * (frozen.h), the wave leaves room for new messages, so that it can reach the stream's end. */
 static void start_upload(struct tier *t)
 {
     const struct tier_settings *c = &t->settings;
@@ -260,16 +261,16 @@ static void start_upload(struct tier *t)
         pending = excess = 2 * pending + SMALL_UPLOAD;
     uint64_t size = min_u64(max_u64(excess, segment_size(c)), SEGMENT_BYTES);
     uint64_t likely = t->leading.full_size > 0 ? min_u64(t->leading.full_size, size) : size;
-    unsigned run = t->troubles[TIER_UPLOADING].backoff.failures > 0
-                       ? 1
-                       : (unsigned)min_u64(max_u64(pending / likely, 1), TIER_RUN_MAX);
+    unsigned wave = t->troubles[TIER_UPLOADING].backoff.failures > 0
+                        ? 1
+                        : (unsigned)min_u64(max_u64(pending / likely, 1), TIER_WAVE_MAX);
     if (pending < size + segment_size(c))
         t->leading.small_upload_at =
             t->view.now + (int64_t)min_u64(NS_PER_SECOND, (uint64_t)c->upload_interval);
     t->leading.no_erase = true;
     t->leading.rewrote = false;
     upload_start_segment(t, (struct store_range){t->manifest.uploaded + 1, t->view.visible},
-                         min_u64(size, max_u64(pending, SEGMENT_SMALLEST)), run - 1);
+                         min_u64(size, max_u64(pending, SEGMENT_SMALLEST)), wave - 1);
 }
 
 /* ---- rewriting segments ---- */
@@ -389,8 +390,9 @@ void tier_before_purge(struct tier *t)
         l->frozen = frozen_new(&t->manifest);
 }
 
-/* Returns whether a torn manifest may go into a checkpoint, because only that frees the space for which
- * uploads wait. The removal of what newer messages replace needs the operator's reclaim for that. */
+/* Returns whether a checkpoint must be stored although the manifest is in the middle of a change, because
+ * only that frees the space for which uploads wait. If the change removes messages that newer ones replace,
+ * that needs the operator's reclaim. */
 static bool checkpoint_cannot_wait(struct tier *t)
 {
     const struct manifest *m = &t->manifest;

@@ -339,7 +339,7 @@ enum store_rc manifest_decode(struct manifest *m, slice bytes)
     m->confirmed = take_at_most(&r, m->uploaded);
     m->evicted = take_at_most(&r, m->confirmed);
     m->pending = take_object(&r);
-    m->pending_more = format > 1 ? (unsigned)take_at_most(&r, TIER_RUN_MAX - 1) : 0;
+    m->pending_more = format > 1 ? (unsigned)take_at_most(&r, TIER_WAVE_MAX - 1) : 0;
     m->checkpoint = take_object(&r);
     m->checkpoint_of = take_at_most(&r, m->version);
     m->checkpoint_digest = take_u32(&r);

@@ -410,8 +410,8 @@ static int64_t rename_to_stage(const struct reaping *r, char stage, int64_t time
                : RETRY_LONG;
 }
 
-/* Renames the note to the stage of the grace period, of which the server has run for `counted`. */
-static int64_t begin_grace(const struct reaping *r, int64_t since, int64_t counted)
+/* Renames a deleted stream's note to show that its grace period has begun, of which `counted` has passed. */
+static int64_t begin_grace_period(const struct reaping *r, int64_t since, int64_t counted)
 {
     char suffix[24];
     snprintf(suffix, sizeof suffix, "=%" PRId64, counted);
@@ -441,7 +441,7 @@ static int64_t take_next_deletion_step(struct reaping *r, int64_t grace)
         return -1;
     if ((is_new || awaits_objections(r)) && grace > 0 && !r->has[TAG_INTAKE])
         return each_marker(r, mark_as_sure) && remove_keys(r, true)
-                   ? begin_grace(r, is_new ? r->wall : r->time, is_new ? 0 : CLAIM_OBJECTION_NS)
+                   ? begin_grace_period(r, is_new ? r->wall : r->time, is_new ? 0 : CLAIM_OBJECTION_NS)
                    : -1;
     /* Without a grace period, the markers still tell the commands why the checkpoint is gone. */
     if ((is_new && !r->has[TAG_INTAKE] && !each_marker(r, mark_as_sure)) || !delete_all(r))
@@ -495,8 +495,8 @@ static int64_t count_running_time(const struct reaping *r, int64_t grace, int64_
     if (counted >= grace)
         return -1;
     return elapsed > 0
-               ? begin_grace(r, r->time,
-                             counted + (int64_t)min_u64((uint64_t)elapsed, (uint64_t)(grace - counted)))
+               ? begin_grace_period(
+                     r, r->time, counted + (int64_t)min_u64((uint64_t)elapsed, (uint64_t)(grace - counted)))
                : counting_interval(grace);
 }
 
@@ -532,7 +532,7 @@ int64_t reaper_run(struct tier_service *s)
     char dir[DISK_PATH_MAX];
     struct files_list l;
     int64_t soonest = TIER_NEVER, now = env_mono_ns(s->env);
-    /* The time without a note in its grace period does not count. */
+    /* Time in which no deleted stream was in its grace period does not count. */
     int64_t interval = counting_interval(atomic_load(&s->grace)),
             elapsed = s->counted_at != 0 ? now - s->counted_at : 0;
     elapsed =

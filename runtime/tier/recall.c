@@ -38,7 +38,7 @@ static bool build_adopted_manifest(struct adoption *a, struct checkpoint *c)
 {
     struct manifest *m = &c->manifest;
     struct tier_segment *s;
-    manifest_reserve(m, 3 + TIER_RUN_MAX);
+    manifest_reserve(m, 3 + TIER_WAVE_MAX);
     memcpy(m->prefix, a->claim.prefix, sizeof m->prefix);
     manifest_discard(m, &m->checkpoint, false);
     m->checkpoint = a->origin.checkpoint;

@@ -71,7 +71,7 @@ static enum store_rc apply_begin(struct manifest *m, struct byte_reader *r)
     struct tier_object o = {.version = m->version + 1, .nonce = take_u64(r)};
     o.is_checkpoint = take_u8(r) != 0;
     unsigned more =
-        reader_left(r) > 0 ? (unsigned)take_at_most(r, o.is_checkpoint ? 0 : TIER_RUN_MAX - 1) : 0;
+        reader_left(r) > 0 ? (unsigned)take_at_most(r, o.is_checkpoint ? 0 : TIER_WAVE_MAX - 1) : 0;
     if (r->bad || !tier_prefix_is_valid(prefix))
         return STORE_BAD_STATE;
     if (m->version == 0)
@@ -430,7 +430,7 @@ enum store_rc tier_record_apply(struct manifest *m, struct tier_record record)
     bool numbered = record.kind >= TIER_BEGIN;
     assert(kinds[record.kind].apply != NULL); /* tier_record_open checks the kind. */
     if (numbered)
-        manifest_reserve(m, 2 + TIER_RUN_MAX + (kinds[record.kind].drops ? m->count : 0));
+        manifest_reserve(m, 2 + TIER_WAVE_MAX + (kinds[record.kind].drops ? m->count : 0));
     enum store_rc rc = kinds[record.kind].apply(m, &record.fields);
     m->version += numbered && rc == STORE_OK;
     return rc;

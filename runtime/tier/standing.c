@@ -18,7 +18,7 @@ struct audit {
     bool is_marked; /* A clone has marked the stream as deleted. */
     bool is_disputed;
     bool is_brief;
-    bool vets, is_outdated; /* The audit looks for a later history, and has found one. */
+    bool vets, is_outdated; /* The audit looks for a later history; and it has found one. */
     /* For the skip command: the segment that may be lost, the position of its index, and whether this stream
      * may write to the bucket. */
     struct tier_object segment;
@@ -137,7 +137,7 @@ static bool run_audit(struct tier_job *job)
     struct bucket_error e;
     if (a->vets && a->verdict > CLAIM_HOLDS &&
         !claim_find_later_history(s, &a->claim, a->verdict, &a->is_outdated, &e))
-        a->is_outdated = true; /* The next audit decides. */
+        a->is_outdated = true; /* The bucket is unreadable, so assume that until the next audit. */
     return a->verdict == CLAIM_HOLDS && claim_find_dispute(s, &a->claim, &a->is_disputed, &job->error) &&
            (a->claim.tip.version == 0 ||
             claim_find_marker(s, &a->claim, CLAIM_DELETED, &a->is_marked, &job->error));
@@ -158,7 +158,7 @@ static void apply_full_audit_result(struct tier *t, const struct audit *a)
     l->is_disputed = a->is_disputed;
 }
 
-/* Lets the publishes go on that have waited for the first audit. */
+/* Lets the publishes go on that have waited for the first check of the bucket's history. */
 static void end_wait_for_verdict(struct tier *t)
 {
     if (!t->leading.has_verdict)
@@ -350,15 +350,15 @@ static bool has_claim(const struct tier *t)
            (t->settings.on || m->count + m->garbage_count + m->checkpoint.version + m->pending.version != 0);
 }
 
-static bool awaits_verdict(const struct tier *t)
+static bool awaits_first_audit(const struct tier *t)
 {
     return !t->is_vetted && !t->leading.has_verdict;
 }
 
-void tier_vet_turn(struct tier *t)
+void tier_time_out_first_audit(struct tier *t)
 {
     struct tier_leading *l = &t->leading;
-    if (!awaits_verdict(t))
+    if (!awaits_first_audit(t))
         return;
     l->verdict_by = l->verdict_by != 0 ? l->verdict_by : t->view.now + TIER_STALL_NS / 2;
     if (!has_claim(t) || !tier_is_writer(t) || tier_is_time(t, l->verdict_by))
@@ -369,7 +369,7 @@ enum store_rc tier_admit(const struct tier *t)
 {
     if (t->is_vetted || !t->settings.on || !has_claim(t) || !tier_is_writer(t))
         return STORE_OK;
-    return awaits_verdict(t) ? STORE_AGAIN : t->leading.is_outdated ? STORE_OLD_UPDATE : STORE_OK;
+    return awaits_first_audit(t) ? STORE_AGAIN : t->leading.is_outdated ? STORE_OLD_UPDATE : STORE_OK;
 }
 
 bool tier_standing_step(struct tier *t)
@@ -377,7 +377,7 @@ bool tier_standing_step(struct tier *t)
     const struct manifest *m = &t->manifest;
     struct tier_leading *l = &t->leading;
     bool is_free = !t->auditing && tier_is_time(t, t->troubles[TIER_CLAIMING].backoff.retry_at);
-    t->is_vetted |= m->version == 0; /* This leader begins the history. */
+    t->is_vetted |= m->version == 0; /* A manifest without a version is new, so no later history can exist. */
     if (!has_claim(t))
         return tier_is_writer(t);
     if (t->settings.seize == m->recoveries + 1) {

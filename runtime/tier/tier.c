@@ -301,9 +301,9 @@ static bool has_unencrypted_segment(const struct manifest *m)
     return i < m->count;
 }
 
-/* Creates the witness file (TIER_WITNESS) if a manifest was loaded. Returns STORE_CORRUPT if only the
- * witness or the mark of meta.inf is left. A replica goes on, because it gets its manifest back from its Raft
- * snapshot and log. */
+/* Creates the file TIER_WITNESS, which says that a manifest exists, if one was loaded. Returns STORE_CORRUPT
+ * if the manifest is gone, and that file or the mark in meta.inf is left. A replica goes on, because it gets
+ * its manifest back from its Raft snapshot and log. */
 static enum store_rc check_witness_file(const struct tier *t)
 {
     struct disk *disk = t->service->env->disk;
@@ -327,7 +327,7 @@ static enum store_rc check_witness_file(const struct tier *t)
     return STORE_CORRUPT;
 }
 
-/* Marks the meta.inf of an only copy once tier.db is durable, because no stream opens without that file. */
+/* Marks an R1 stream's meta.inf once tier.db is durable. No stream opens without meta.inf. */
 static void mark_meta(struct tier *t)
 {
     if (t->saving.has_marked || t->view.replicated || t->view.busy || t->saving.saved_version == 0)
@@ -489,7 +489,7 @@ int64_t tier_turn(struct tier *t, const struct tier_view *view)
     t->view = *view;
     t->due = t->recall_waits ? view->now + RECALL_RETRY_NS : TIER_NEVER;
     if (view->leads)
-        tier_vet_turn(t);
+        tier_time_out_first_audit(t);
     if (t->saving.rolled_back)
         return view->now + NS_PER_SECOND;
     if (!view->busy) {
@@ -550,7 +550,7 @@ void tier_hold_reads(struct tier *t, bool hold)
     t->held = hold;
     if (!released)
         return;
-    tier_compare_copy(t);
+    tier_compare_local_store(t);
     t->options.hooks.ready(t->options.hooks.ctx);
 }
 
@@ -584,7 +584,7 @@ static bool samples_subjects(const struct manifest *m)
 
 bool tier_is_recounting(struct tier *t)
 {
-    enum { STALE_AWAITED = 16 }; /* More would take longer than a request's timeout. */
+    enum { STALE_AWAITED = 16 }; /* Loading more indexes would exceed a request's timeout. */
     return t->manifest.stale_count <= STALE_AWAITED && has_stale_remote_segment(t) &&
            !t->saving.rolled_back && t->troubles[TIER_READING].backoff.failures == 0 &&
            !tier_store_is_unavailable(tier_store(t));

@@ -181,7 +181,7 @@ struct tier_status {
     uint64_t local_bytes, remote_bytes, remote_msgs;
     uint64_t uploaded;      /* the last sequence in the bucket */
     bool checkpointed;      /* a recovery would find all segments, removals and updates */
-    bool is_estimate;       /* The counts may include removed messages, or that of subjects is sampled. */
+    bool is_estimate;       /* The counts may include removed messages, or the subjects were sampled. */
     bool borrowed;          /* The stream was recovered, and has not taken the objects over. */
     uint64_t pending_bytes; /* not uploaded yet */
     int64_t lag;            /* on the leader: the age of the oldest message that is not uploaded, in ns */

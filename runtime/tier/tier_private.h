@@ -97,7 +97,7 @@ struct tier_leading {
      * first. */
     uint64_t excess_below, excess_of;
     int64_t trimmed_until, aged_at;
-    struct upload *upload; /* The oldest upload of the current run, or NULL. */
+    struct upload *upload; /* The oldest upload of the current wave (upload.c), or NULL. */
     int64_t small_upload_at, checkpoint_at, rewrite_at, reviewed_at;
     /* The values of tier.changes when the segments were last examined, and when the last checkpoint was
      * started. */
@@ -107,13 +107,13 @@ struct tier_leading {
     uint64_t noted_last;
     struct frozen *frozen; /* The frozen clone of the manifest (frozen.h), or NULL. */
     bool knows_purges;     /* tier.purged_after also covers the purges from before this server started. */
-    /* As tier.purged_after, but without the requests that only purge the oldest messages. */
+    /* Like tier.purged_after, but without the requests that only purge the oldest messages. */
     uint64_t replaced_after;
     bool expects_purge;    /* A client has just requested a purge of the oldest messages. */
     int64_t compare_at;    /* When a replica next checks whether its disk is still incomplete. */
     uint64_t review_from;  /* the sequence after the last rewrite that could not read its segments */
     bool rewrote;          /* the last segment that was uploaded replaced others */
-    bool no_erase;         /* nothing was erased since the last run of uploads began */
+    bool no_erase;         /* nothing was erased since the last wave of uploads began */
     uint64_t waiting_seq;  /* the first message that is not uploaded, or 0 */
     int64_t waiting_since; /* on the monotonic clock */
     /* The checkpoint at the last scan of the garbage list. The next scan is at collect_at. */
@@ -135,8 +135,8 @@ struct tier_leading {
     bool proven, refused;
     /* The tier has a later history than this store's, so the stream takes no messages. */
     bool is_outdated;
-    bool has_verdict;     /* The first audit has ended, or has taken too long. */
-    int64_t verdict_by;   /* When the first audit has taken too long, or 0 before it has begun. */
+    bool has_verdict;     /* The first audit of the bucket has ended, or has taken too long. */
+    int64_t verdict_by;   /* The deadline of the first audit, or 0 before it has begun. */
     int64_t proven_since; /* The time of the first successful audit, or 0. */
     /* `disputes`: a clone of this stream has written a newer checkpoint. `is_disputed`: a clone has reported
      * that this stream has overtaken it. */
@@ -342,7 +342,7 @@ void tier_unload_all(struct tier *);
 void tier_fetch_turn(struct tier *);
 
 /* Returns the entry after the last one whose bytes follow those that tier_want_message has just returned. */
-const struct index_entry *tier_run_end(const struct tier_segment *, const struct index_entry *);
+const struct index_entry *tier_live_range_end(const struct tier_segment *, const struct index_entry *);
 /* Gets the pages of a segment's summary that can match. *whole says whether they are all. The caller releases
  * them after it has read them. */
 enum store_rc tier_want_pages(struct tier *, struct tier_segment *, struct store_filter,
@@ -397,7 +397,7 @@ bool tier_is_writer(const struct tier *);
 /* Returns why the stream is read-only although the operator wants it writable, or NULL. */
 const char *tier_standing_problem(const struct tier *);
 /* Ends the leader's wait for its first audit (tier_admit) when that has taken too long. */
-void tier_vet_turn(struct tier *);
+void tier_time_out_first_audit(struct tier *);
 /* Returns whether the leader may upload, evict and delete in this turn. */
 bool tier_standing_step(struct tier *);
 /* Returns this stream's claim to write to the bucket (claim.h). The caller frees tier_claim.own. */
@@ -428,24 +428,23 @@ bool tier_can_repair(struct tier *, const struct tier_segment *);
 
 /* Looks for messages that the disk lacks, in a manifest that was just read or installed. */
 enum store_rc tier_compare_disk(struct tier *);
-/* Does the same after a replica's catch-up. */
-void tier_compare_copy(struct tier *);
+/* Compares the local store with the segments after a replica's catch-up. */
+void tier_compare_local_store(struct tier *);
 /* Completes tier_compare_disk for the segments that were stale at the time, once their counts are exact. */
 void tier_compare_turn(struct tier *);
 /* Returns the position after the newest incomplete segment. */
 size_t tier_end_of_incomplete(const struct tier *);
 /* Compares damage that the local store has found since the last call with the segments. */
 void tier_notice_damage(struct tier *);
-/* Returns whether the disk may lack messages that the segment has. */
 bool tier_disk_may_lack(struct tier *, const struct tier_segment *);
 /* Returns whether a count or a search from this sequence on has to wait for an eviction. */
 bool tier_awaits_eviction(struct tier *, uint64_t from);
 /* Returns whether a read of the local store has passed a message in this range that only a segment may have.
  * Sets tier.stalled. */
-bool tier_passes_gap(struct tier *, struct store_range);
+bool tier_read_skipped_gap(struct tier *, struct store_range);
 /* Returns a segment for which tier_awaits_object holds, or NULL. */
 const struct tier_segment *tier_awaited_segment(struct tier *);
-/* Returns the problem of such a segment. The text is valid until the next call. */
+/* Returns the text that explains why the stream waits for this segment. It is valid until the next call. */
 const char *tier_explain_wait(struct tier *, const struct tier_segment *);
 
 /* Returns whether reads wait for an eviction (see tier_awaits_eviction) that keeps failing. */
@@ -460,7 +459,7 @@ void tier_members_turn(struct tier *);
 /* ---- read.c ---- */
 
 /* Every read starts with this call, and returns STORE_AGAIN if it returns false. `from` is the lowest
- * sequence on which its result depends, or UINT64_MAX if the read ends with tier_passes_gap. */
+ * sequence on which its result depends, or UINT64_MAX if the read ends with tier_read_skipped_gap. */
 bool tier_may_read(struct tier *, uint64_t from);
 /* Returns STORE_ALL for any filter that matches everything. */
 struct store_filter tier_plain_filter(struct store_filter);

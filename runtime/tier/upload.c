@@ -5,8 +5,8 @@
  * The object is written only after TIER_BEGIN has named it durably, so no crash leaves an object that no
  * record knows. A put that fails is repeated with the same key and bytes, unless it holds up other work.
  *
- * A backlog goes in a *run* of segments, which one TIER_BEGIN names. They are gathered and recorded in order,
- * and put in parallel. */
+ * A backlog goes in a *wave* of segments, which one TIER_BEGIN names. They are gathered and recorded in
+ * order, and put in parallel. */
 #include "base/crc32c.h"
 #include "base/must.h"
 #include "store/format/crypt.h"
@@ -15,8 +15,8 @@
 #define REWRITE_RETRY_NS \
     (30 * NS_PER_SECOND) /* The pause after a rewrite that could not read its segments. */
 #define UPLOAD_RETRY_NS (100 * TIER_MS)
-/* On a slow line a checkpoint must not wait for a whole run. */
-#define RUN_DURATION_MAX (30 * NS_PER_SECOND)
+/* On a slow line a checkpoint must not wait for a whole wave. */
+#define WAVE_DURATION_MAX (30 * NS_PER_SECOND)
 
 enum {
     BATCH = 128,
@@ -33,9 +33,9 @@ enum upload_stage { GATHERING, ENCODING, ANNOUNCING, PUTTING, RECORDING };
 
 struct upload {
     struct tier_job job;
-    /* The next upload of the same run, or NULL. */
+    /* The next upload of the same wave, or NULL. */
     struct upload *after;
-    unsigned more; /* The number of segments that may follow this upload in its run. */
+    unsigned more; /* The number of segments that may follow this upload in its wave. */
     enum upload_stage stage;
     enum tier_record_kind kind; /* TIER_ADD, TIER_REPLACE or TIER_CHECKPOINT */
     atomic_bool abandoned;
@@ -44,7 +44,7 @@ struct upload {
     struct tier_object name;
     struct tier_claim claim;
     enum claim_verdict verdict;
-    int64_t run_began;
+    int64_t wave_began;
     uint64_t open_batch;
     /* This checkpoint is the stream's only attempt at a successor of the claim's newest checkpoint. */
     bool is_first_link;
@@ -73,7 +73,7 @@ static void upload_free(struct tier *t, struct upload *u)
     free(u);
 }
 
-/* Abandons the upload `u`, which may be NULL, and all later uploads of its run. */
+/* Abandons the upload `u`, which may be NULL, and all later uploads of its wave. */
 static void abandon_from(struct tier *t, struct upload *u)
 {
     struct upload **link = &t->leading.upload, *before = NULL;
@@ -221,7 +221,7 @@ static struct upload *upload_new(struct tier *t, enum tier_record_kind kind, uin
     struct upload *u = must_calloc(1, sizeof *u);
     u->kind = kind;
     u->size = size;
-    u->run_began = t->view.now;
+    u->wave_began = t->view.now;
     env_random(t->service->env, &u->nonce, sizeof u->nonce);
     return u;
 }
@@ -246,7 +246,7 @@ static struct upload *segment_upload_new(struct tier *t, struct store_range rang
 
 void upload_start_segment(struct tier *t, struct store_range range, uint64_t bytes, unsigned more)
 {
-    assert(t->leading.upload == NULL && more < TIER_RUN_MAX);
+    assert(t->leading.upload == NULL && more < TIER_WAVE_MAX);
     t->leading.upload = segment_upload_new(t, range, bytes, more);
 }
 
@@ -500,7 +500,7 @@ static void put_when_announced(struct tier *t, struct upload *u)
     start_job(t, u, PUTTING);
 }
 
-/* Proposes the next record for the oldest upload. A run is announced early, since it will hardly be empty. */
+/* Proposes the next record for the oldest upload. A wave is announced early, as it is rarely empty. */
 static void propose_next(struct tier *t, const struct upload *u)
 {
     const struct manifest *m = &t->manifest;
@@ -514,8 +514,8 @@ static void propose_next(struct tier *t, const struct upload *u)
     }
 }
 
-/* Starts the next segment of the run, if that leaves room for another stream's. */
-static void extend_run(struct tier *t)
+/* Starts the next segment of the wave, if that leaves room for another stream's. */
+static void extend_wave(struct tier *t)
 {
     struct ledger *room = &t->service->uploads;
     struct upload *last = t->leading.upload;
@@ -526,7 +526,7 @@ static void extend_run(struct tier *t)
     if (last->more == 0 || last->frozen != NULL || last->stage == GATHERING || count == IN_FLIGHT_MAX ||
         rest.first > rest.last || t->troubles[TIER_UPLOADING].backoff.failures > 0 ||
         manifest_size(&t->manifest) >= MANIFEST_SIZE_MAX || t->flushes ||
-        t->view.now - last->run_began > RUN_DURATION_MAX ||
+        t->view.now - last->wave_began > WAVE_DURATION_MAX ||
         t->view.now < atomic_load(&t->service->crowded_until) ||
         ledger_used(room) + (int64_t)last->size + SEGMENT_BYTES > ledger_limit(room))
         return;
@@ -534,7 +534,7 @@ static void extend_run(struct tier *t)
     if (last->after == NULL)
         return;
     last->after->nonce = last->nonce + 1;
-    last->after->run_began = last->run_began;
+    last->after->wave_began = last->wave_began;
 }
 
 void upload_step(struct tier *t)
@@ -550,10 +550,10 @@ void upload_step(struct tier *t)
             put_when_announced(t, u);
     }
     if (t->leading.upload != NULL)
-        extend_run(t);
+        extend_wave(t);
 }
 
-/* Returns whether the manifest no longer expects the upload `u` or a later one of its run. That happens when
+/* Returns whether the manifest no longer expects the upload `u` or a later one of its wave. That happens when
  * the upload was recorded, or when a record from before the tier was turned off or on was applied. */
 static bool is_overtaken(const struct tier *t, const struct upload *u)
 {

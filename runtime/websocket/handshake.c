@@ -256,8 +256,8 @@ static const char *check_origin(const struct seen *h, bool tls, const struct web
     return s->origin_count == 0 ? NULL : "not in the allowed list";
 }
 
-/* A browser lends its cookies, its certificate and its place on this machine to every page. This takes them
- * from the page of another site. */
+/* A browser sends its cookies and its certificate for any page, and lets any page reach this machine. This
+ * function keeps a page of another site from logging in by those. */
 static void distrust_foreign_page(const struct seen *h, bool tls, const struct websocket_settings *s,
                                   struct websocket_request *out)
 {

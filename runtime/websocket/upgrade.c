@@ -22,7 +22,7 @@ struct websocket_upgrade {
     const struct websocket_upgrade_host *host;
     struct net_timer timer;
     size_t seen; /* The number of bytes already searched for the end of the request head. */
-    bool drains; /* It discards all input. */
+    bool drains; /* The connection discards all input. */
 };
 
 static struct websocket_upgrade *upgrade_of(struct net_conn *c)
@@ -324,7 +324,7 @@ bool websocket_hand_over(struct websocket_upgrade *d, const struct websocket_req
     return net_conn_move_unread(to, &d->conn, handler, max_pending, r->unread);
 }
 
-void websocket_take_back(const struct websocket_upgrade_host *h, struct net_conn *from, slice unread)
+void websocket_take_back_socket(const struct websocket_upgrade_host *h, struct net_conn *from, slice unread)
 {
     struct websocket_upgrade *d = new_upgrade(h);
     const size_t max_pending = from->out.max_pending;
@@ -341,5 +341,5 @@ void websocket_take_back(const struct websocket_upgrade_host *h, struct net_conn
 
 void websocket_drain(const struct websocket_upgrade_host *h, struct net_conn *from)
 {
-    websocket_take_back(h, from, SLICE_EMPTY);
+    websocket_take_back_socket(h, from, SLICE_EMPTY);
 }

@@ -64,10 +64,10 @@ bool websocket_hand_over(struct websocket_upgrade *d, const struct websocket_req
                          const struct net_conn_handler *handler, size_t max_pending);
 
 /* [the connection's loop] Both take the socket of a connection that websocket_hand_over has made, and close
- * that connection. If they fail, it stays as it is. websocket_take_back goes on with the next request, which
- * begins with `unread`. websocket_drain discards input for a short time, because a close with unread input
- * resets the connection, and the peer may then lose the response. */
-void websocket_take_back(const struct websocket_upgrade_host *h, struct net_conn *from, slice unread);
+ * that connection. If they fail, it stays as it is. websocket_take_back_socket goes on with the next request,
+ * which begins with `unread`. websocket_drain discards input for a short time, because a close with unread
+ * input resets the connection, and the peer may then lose the response. */
+void websocket_take_back_socket(const struct websocket_upgrade_host *h, struct net_conn *from, slice unread);
 void websocket_drain(const struct websocket_upgrade_host *h, struct net_conn *from);
 
 #endif

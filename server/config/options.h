@@ -242,8 +242,8 @@ struct opt_websocket {
     bool http_publish;
     struct opt_list http_publish_headers, http_publish_id_headers;
     bool by_flag;       /* --console or --http_publish has made this listener */
-    bool flag_conflict; /* Such a flag was given beside a configured listener. */
-    bool flags_differ;  /* The two flags name different ports. */
+    bool flag_conflict; /* --console or --http_publish was given beside a configured listener. */
+    bool flags_differ;  /* --console and --http_publish name different ports. */
 };
 
 /* The default time for the TLS handshake and the login of an MQTT device, which may be small and far away. */
@@ -279,7 +279,7 @@ struct opt_leafnodes {
     int port;   /* 0: nobody can connect; -1: any free one */
     struct leaf_login *logins;
     size_t login_count;
-    bool blank_login;            /* The single user or password is written, and empty. */
+    bool blank_login;            /* The file sets the single user or password to an empty text. */
     slice account;               /* of who needs no login */
     double auth_timeout_s;       /* 0: the default */
     struct leaf_remote *remotes; /* to connect to */
@@ -375,7 +375,7 @@ struct options {
     bool http_local_only;           /* /clusterz does not query other servers */
     int64_t max_closed_clients;     /* 10000; that monitoring remembers */
     int prof_port;                  /* 0: off; -1: any free port */
-    slice prof_host;                /* ask options_prof_host */
+    slice prof_host;                /* read it through options_prof_host */
     bool prof_tls;
 
     /* limits */
@@ -384,7 +384,7 @@ struct options {
     int64_t max_subscriptions;     /* a connection; 0: unlimited */
     int max_sub_tokens;            /* 0: unlimited */
     int32_t max_control_line;      /* 4096; below 0: as it stands in the file, and 4096 holds */
-    int32_t max_connect_line;      /* 0: the default; ask options_connect_line */
+    int32_t max_connect_line;      /* 0: the default; read it through options_connect_line */
     int32_t max_payload;           /* 1 MiB; -1: unlimited */
     int64_t max_pending;           /* 64 MiB */
     int64_t max_traced_msg_len;    /* 0: unlimited */
@@ -435,12 +435,12 @@ struct options {
     slice no_auth_user;              /* name or nkey of one of users */
     slice system_account;            /* as configured; empty: $SYS is made */
     bool no_system_account;
-    struct opt_list algorithms;                           /* allowed_algorithms as written; none: all */
-    unsigned refused_algorithms;                          /* the set (identity/jwt.h) that it leaves out */
-    struct opt_operator operator;                         /* or users bring tokens */
-    const struct callout_config *callout;                 /* auth_callout; NULL: none */
-    const struct oidc_config *oidc;                       /* account/oidc/config.h; NULL: none */
-    const struct permissions_config *default_permissions; /* of $G; NULL: none */
+    struct opt_list algorithms;           /* allowed_algorithms as written; none: all */
+    unsigned refused_algorithms;          /* the set (identity/jwt.h) that allowed_algorithms omits */
+    struct opt_operator operator;         /* or users bring tokens */
+    const struct callout_config *callout; /* auth_callout; NULL: none */
+    const struct oidc_config *oidc;       /* account/oidc/config.h; NULL: none */
+    const struct permissions_config *default_permissions; /* for the account $G; NULL: none */
     slice safe_defaults;                                  /* a release; empty: none */
     struct hardening hardening;
     struct opt_list
@@ -495,8 +495,8 @@ const char *options_newer_safe_defaults(const struct options *o);
 
 /* Returns the address of `prof_port`, as a text with a NUL after it. */
 slice options_prof_host(const struct options *o);
-/* Returns whether this block, which may be NULL, demands a certificate or a pinned key, and the WebSocket
- * port does not. */
+/* Returns whether the TLS block `own`, which may be NULL, demands a certificate or a pinned key, and the
+ * WebSocket port does not. */
 bool options_websocket_skips_certificate(const struct options *o, const struct opt_tls *own);
 /* Returns whether the WebSocket port admits a peer whose certificate this block, which may be NULL, refuses.
  */

@@ -174,7 +174,7 @@ static bool set_imports(struct opt_reader *r, void *into, const struct cfg_entry
 
 static bool set_stamp_publisher(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    return opt_read_stamped(r, e->value, &((struct account_block *)into)->config.stamped);
+    return opt_read_stamp_subjects(r, e->value, &((struct account_block *)into)->config.stamped);
 }
 
 static bool set_account_mappings(struct opt_reader *r, void *into, const struct cfg_entry *e)

@@ -48,7 +48,7 @@ bool opt_read_algorithms(struct opt_reader *r, void *into, const struct cfg_entr
 
 struct key_check {
     const struct options *o;
-    const char *error; /* the first one */
+    const char *error; /* the first error */
 };
 
 static void fail(struct key_check *c, const char *what, const char *before, const char *why)
@@ -64,7 +64,7 @@ static void check_support(struct key_check *c, const char *what, enum nkey_alg a
         fail(c, what, "cannot be used: ", nkey_unsupported(alg));
 }
 
-/* Without the signer of these keys nobody could log in, so they must be allowed. */
+/* Checks that the key's algorithm is allowed. No client could log in if that of a signing key were not. */
 static void check_allowed(struct key_check *c, const char *what, enum nkey_alg alg)
 {
     check_support(c, what, alg);
@@ -104,7 +104,7 @@ const char *opt_check_algorithms(const struct options *o)
 }
 
 /* Returns whether a CONNECT may carry a JWT, a callout's token or a post-quantum signature. */
-static bool has_long_logins(const struct options *o)
+static bool needs_long_connect_line(const struct options *o)
 {
     bool yes = opt_operator_mode(&o->operator) || o->callout != NULL ||
                (o->algorithms.count > 0 && (o->refused_algorithms & ML_DSA) != ML_DSA);
@@ -120,7 +120,7 @@ uint32_t options_connect_line(const struct options *o)
     const uint32_t line = o->max_control_line > 0 ? (uint32_t)o->max_control_line : CONTROL_LINE;
     if (o->max_connect_line > 0)
         return (uint32_t)o->max_connect_line;
-    if (line >= CONTROL_LINE && line < LONG_CONNECT_LINE && has_long_logins(o))
+    if (line >= CONTROL_LINE && line < LONG_CONNECT_LINE && needs_long_connect_line(o))
         return LONG_CONNECT_LINE;
     return line + (o->oidc != NULL ? OIDC_TOKEN_MAX : 0);
 }

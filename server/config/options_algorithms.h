@@ -7,7 +7,7 @@
 
 /* The opt_setter of the key. `into` is the struct options. */
 bool opt_read_algorithms(struct opt_reader *r, void *into, const struct cfg_entry *e);
-/* A part of options_check. */
+/* Returns an error if a configured key's algorithm is unsupported or not allowed, or NULL. */
 const char *opt_check_algorithms(const struct options *o);
 /* [pure] Returns the longest line that a client may send before it has logged in. */
 uint32_t options_connect_line(const struct options *o);

@@ -780,7 +780,7 @@ static void compare_jetstream(struct compare *c)
     const struct opt_jetstream *a = &c->a->jetstream, *b = &c->b->jetstream;
     if (a->enabled != b->enabled)
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream");
-    /* The leaf connections, and the absence of a system account, date from the start. */
+    /* The domain is fixed with leaf connections or without a system account, which date from the start. */
     const struct opt_leafnodes *leafs = &c->b->leafnodes;
     if (leafs->port != 0 || leafs->remote_count > 0 || c->b->no_system_account)
         fixed_text(c, "JetStreamDomain", a->domain, b->domain);

@@ -70,7 +70,7 @@ bool opt_read_hardening(struct opt_reader *r, void *into, const struct cfg_entry
 {
     if (e->value->type == CFG_MAP)
         opt_read_block(r, &opt_hardening_block, &((struct options *)into)->hardening, e->value->map, NULL);
-    else if (!e->value->used) /* The Go server accepts a variable of this name. */
+    else if (!e->value->used) /* A variable of this name is no error, because the Go server accepts it. */
         opt_error(r, e->value, "hardening must be a block such as {check_targets: true}, got %s",
                   opt_show(r, e->value));
     return true;
@@ -100,7 +100,7 @@ bool opt_read_http_origins(struct opt_reader *r, void *into, const struct cfg_en
 {
     const struct cfg_list *list;
     struct websocket_origin origin;
-    if (e->value->used) /* The Go server accepts a variable of this name. */
+    if (e->value->used) /* A variable of this name is no error, because the Go server accepts it. */
         return true;
     if (!opt_list(r, e->value, &list))
         return false;

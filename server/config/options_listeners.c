@@ -10,7 +10,7 @@ enum kind {
     LEAF = OPT_PORT_LEAF,
     ROUTE = OPT_PORT_ROUTE,
     GATEWAY = OPT_PORT_GATEWAY,
-    KINDS, /* The monitoring port leads to no subject. */
+    KINDS, /* The monitoring port is left out, because it gives no access to subjects. */
 };
 
 const char *options_port_name(enum opt_port_kind kind)
@@ -116,7 +116,7 @@ static slice server_user_with_blank_password(const struct options *o)
         if (name_if_blank(u->user, u->password).len > 0 && opt_needs_password(o, u->user))
             return u->user;
     }
-    /* The single password is a copy, so only `blank_login` tells whether it was written. */
+    /* The single password is a copy, so only `blank_login` tells whether the file has set it. */
     return o->blank_login && o->password.len + o->token.len == 0 && opt_needs_password(o, o->user)
                ? o->user
                : SLICE_EMPTY;
@@ -197,9 +197,9 @@ const char *opt_unguarded_listener_advice(const struct options *o, enum opt_urge
     }
     if (first_guarded > NATS || (remote | local) == 0)
         return NULL;
-    /* The ports between servers are usually on a private network if their host is written, unless this is a
-     * broker with a password for its devices. A proxy can reach a WebSocket port on loopback. Other ports
-     * there matter only if the credentials are meant for local programs. */
+    /* The ports between servers are exempt if their host is set, because they are then usually on a private
+     * network, unless this is an MQTT broker with a password for its devices. A proxy can reach a WebSocket
+     * port on loopback. Other ports there matter only if the credentials are meant for local programs. */
     unsigned inner = first_guarded == MQTT && !all[NATS].guarded ? 0 : 1u << ROUTE | 1u << GATEWAY;
     inner &= ~o->unwritten_hosts;
     unsigned reachable =
@@ -250,7 +250,7 @@ void opt_find_private_ports(struct opt_reader *r)
     struct options *o = r->o;
     struct listener all[KINDS];
     unsigned open = 0;
-    /* Pods can have public addresses, and only a Service publishes their ports. */
+    /* Kubernetes is exempt: its pods can have public addresses, but only a Service publishes their ports. */
     const char *kubernetes = r->src->variable(r->src->ctx, "KUBERNETES_SERVICE_HOST");
     if (kubernetes != NULL && kubernetes[0] != '\0')
         return;

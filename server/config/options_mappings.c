@@ -161,7 +161,7 @@ bool opt_read_mappings(struct opt_reader *r, const struct cfg_value *v, slice ac
     return true;
 }
 
-bool opt_read_stamped(struct opt_reader *r, const struct cfg_value *v, struct stamped_subjects *out)
+bool opt_read_stamp_subjects(struct opt_reader *r, const struct cfg_value *v, struct stamped_subjects *out)
 {
     const size_t count = v->type == CFG_LIST ? v->list->count : 1;
     slice *subjects = arena_array(r->arena, count + 1, sizeof *subjects);

@@ -450,7 +450,7 @@ bool opt_read_oidc(struct opt_reader *r, void *into, const struct cfg_entry *e)
     for (const struct cfg_entry *m = v->type == CFG_MAP ? v->map->first : NULL; m != NULL; m = m->next)
         has_issuers |= opt_key_index(&opt_oidc_block, m->key) == 0;
     if (!has_issuers) {
-        if (!v->used) /* The Go server accepts a variable of this name. */
+        if (!v->used) /* A variable of this name is no error, because the Go server accepts it. */
             opt_error(r, v, "oidc must be a block with a list `issuers`");
         return true;
     }

@@ -191,7 +191,7 @@ static bool set_responses(struct opt_reader *r, void *into, const struct cfg_ent
 
 /* ---- grants ---- */
 
-/* The Go server accepts a variable under any of the names in this section. */
+/* A variable may have the name of any key in this section, because the Go server accepts that. */
 static bool set_reply_subjects(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     return e->value->used ||
@@ -272,9 +272,9 @@ const struct opt_block opt_permission_block = {OPT_KEYS("Permissions", permissio
                                                .unknown_before = "Unknown field ",
                                                .unknown_after = " parsing permissions"};
 
-/* Makes an allow list that is written, and still empty after the grants, allow nothing. */
-static void close_if_empty(struct opt_reader *r, const struct cfg_value *at, const char *name,
-                           struct permission_rules *rules)
+/* Makes an allow list allow nothing if the file has it, and it is still empty after the grants. */
+static void deny_all_if_empty(struct opt_reader *r, const struct cfg_value *at, const char *name,
+                              struct permission_rules *rules)
 {
     if (rules->restricted || rules->allow.items == NULL || rules->allow.count > 0)
         return;
@@ -303,8 +303,8 @@ struct permissions_config *opt_read_permissions(struct opt_reader *r, const stru
         return NULL;
     if (p->responses && p->publish.allow.count == 0)
         p->publish.restricted = true;
-    close_if_empty(r, v, "publish", &p->publish);
-    close_if_empty(r, v, "subscribe", &p->subscribe);
+    deny_all_if_empty(r, v, "publish", &p->publish);
+    deny_all_if_empty(r, v, "subscribe", &p->subscribe);
     return p;
 }
 

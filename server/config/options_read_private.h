@@ -40,7 +40,7 @@ __attribute__((format(printf, 3, 4))) void opt_notice(struct opt_reader *r, cons
                                                       const char *fmt, ...);
 /* Adds the notices that depend on several keys, after the defaults are set (options_notices.c). */
 void opt_add_notices(struct opt_reader *r);
-/* Adds those about permissions and quotas (options_user_notices.c). */
+/* Adds the notices about permissions and quotas (options_user_notices.c). */
 void opt_add_user_notices(struct opt_reader *r);
 /* "FILE:LINE:COL: ", for an error inside another one. */
 const char *opt_place(struct opt_reader *r, const struct cfg_value *at);
@@ -183,7 +183,7 @@ const char *opt_check_names(const struct options *o);
 const char *opt_name_warning(const struct options *o, size_t *skip);
 /* Returns whether a deny entry covers every subject. */
 bool opt_denies_all(const struct permission_rules *rules);
-/* Returns whether the file has this text, and it is empty. */
+/* Returns whether the file sets this text, and sets it to an empty one. */
 static inline bool opt_is_blank(slice text)
 {
     return text.ptr != NULL && text.len == 0;
@@ -203,8 +203,8 @@ enum opt_urgency {
 };
 /* Returns the i-th text of that urgency about a guard that the options leave open, or NULL after the last. */
 const char *opt_hardening_advice(const struct options *o, enum opt_urgency urgency, size_t i);
-/* Notes which hosts were not written, and chooses those that differ from 0.0.0.0. Call it before the defaults
- * of the keys are stored. */
+/* Notes which hosts the file does not set, and chooses the defaults that differ from 0.0.0.0. Call it before
+ * the defaults of the keys are stored. */
 void opt_choose_hosts(struct opt_reader *);
 /* Finds the ports that refuse public addresses, and adds a notice for them. Call it after all defaults. */
 void opt_find_private_ports(struct opt_reader *);

@@ -92,13 +92,13 @@ static bool read_header_names(struct opt_reader *r, const struct cfg_entry *e, c
 
 static bool set_http_publish_headers(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    return read_header_names(r, e, "http_publish_headers", http_headers_objection_to_passing,
+    return read_header_names(r, e, "http_publish_headers", http_headers_check_passed_entry,
                              &of(into)->http_publish_headers);
 }
 
 static bool set_http_publish_id_headers(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    return read_header_names(r, e, "http_publish_id_headers", http_headers_objection_to_id,
+    return read_header_names(r, e, "http_publish_id_headers", http_headers_check_id_entry,
                              &of(into)->http_publish_id_headers);
 }
 

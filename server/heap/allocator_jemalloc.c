@@ -12,16 +12,16 @@
  * chunks in every turn, so pages must stay for a moment, and chunks must fit into a thread's cache. A longer
  * decay time would only retain the memory of the tables and queues that were reallocated during a burst.
  *
- * By default jemalloc does not split a run of free pages that is 64 times as large as a request. A queue of
- * large messages leaves such runs whenever it drains, and the next messages would get new pages from the
- * kernel. lg_extent_max_active_fit removes that limit. */
+ * By default jemalloc does not split an extent of free pages that is 64 times as large as a request. A queue
+ * of large messages leaves such extents whenever it drains, and the next messages would get new pages from
+ * the kernel. lg_extent_max_active_fit removes that limit. */
 #define SETTINGS                                                                      \
     "dirty_decay_ms:500,muzzy_decay_ms:0,max_background_threads:1,tcache_max:131072," \
     "lg_extent_max_active_fit:64"
 const char *malloc_conf = SETTINGS;
 
 /* Each of jemalloc's arenas maps ever larger ranges, and never unmaps them. Under a limit on the address
- * space, one arena would so keep from the others what it does not use. */
+ * space, one arena would thus keep unused space from the others. */
 static void choose_settings(void)
 {
     struct rlimit space, data;

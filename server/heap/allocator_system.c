@@ -37,7 +37,7 @@ void allocator_start(void)
     mallopt(M_TRIM_THRESHOLD, TOP_KEPT);
     mallopt(M_TOP_PAD, TOP_STEP);
     mallopt(M_MMAP_THRESHOLD, TOP_KEPT);
-    if (address_limit() > 0) /* Each further arena maps 64 MiB. */
+    if (address_limit() > 0) /* Each further malloc arena would map 64 MiB. */
         mallopt(M_ARENA_MAX, 1);
 }
 

@@ -41,7 +41,7 @@ static bool has_foreign_host(const struct options *o, const struct http_request 
 const char *foreign_page_refusal(const struct options *o, const struct http_request *r)
 {
     struct websocket_origin from;
-    /* No page has the password, and no reply lets another site read it with the browser's credentials. */
+    /* A password suffices: no page has it, and no reply lets another site use the browser's credentials. */
     const bool is_local_port = websocket_is_loopback(o->http_host);
     if ((!r->on_loopback && !is_local_port) || o->http_password.len > 0)
         return NULL;

@@ -46,7 +46,7 @@ static const struct codec_json_table table =
  * here, so a parameter that is unknown and true is an error. */
 #define UNKNOWN_SWITCH "unknown health check option: "
 
-static bool is_option(slice name)
+static bool is_known_option(slice name)
 {
     for (size_t i = 0; i < countof(rows); i++) {
         if (slice_eq_str(name, rows[i].name))
@@ -64,7 +64,7 @@ static slice unknown_member(slice body)
     const bool is_object = codec_json_next(&p, &value) == CODEC_JSON_OBJECT;
     while (is_object && codec_json_next(&p, &key) == CODEC_JSON_KEY) {
         const enum codec_json_event first = codec_json_next(&p, &value);
-        bool is_known = codec_json_key_is(&key, SLICE_LIT("exact_match")); /* It belongs to the filter. */
+        bool is_known = codec_json_key_is(&key, SLICE_LIT("exact_match")); /* a server filter */
         for (size_t i = 0; !is_known && i < countof(rows); i++)
             is_known = codec_json_key_is(&key, slice_str(rows[i].name));
         if (first == CODEC_JSON_TRUE && !is_known)
@@ -78,7 +78,7 @@ static slice unknown_member(slice body)
 static void read_query(struct query *q, void *into)
 {
     struct healthz_options *o = into;
-    const slice unknown = query_unknown_switch(q, is_option);
+    const slice unknown = query_find_unknown_flag(q, is_known_option);
     if (unknown.len > 0)
         query_fail(q, UNKNOWN_SWITCH, unknown);
     o->js_enabled = query_bool(q, "js-enabled");
@@ -254,7 +254,7 @@ struct search {
     enum js_view_missing missing;
     size_t ill;                   /* The number of accounts, streams and consumers that fail the check. */
     char trouble[ERROR_TEXT_MAX]; /* An error of JetStream as a whole, or an empty string. */
-    char no_hub[ERROR_TEXT_MAX];  /* The same for a leaf remote, if the check asks for them. */
+    char no_hub[ERROR_TEXT_MAX];  /* The error about an unconnected leaf remote, if that is checked. */
     /* The error text of the first item that fails the check, and the text for midge_warning. */
     char first[ERROR_TEXT_MAX], warning[ERROR_TEXT_MAX];
     struct codec_out list;

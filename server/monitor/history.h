@@ -27,7 +27,6 @@ struct history_samples {
 struct monitor;
 struct history;
 
-/* Starts sampling. */
 struct history *history_new(struct monitor *m);
 /* Both accept NULL. Call history_free only after the loops are joined. */
 void history_stop(struct history *h);

@@ -281,8 +281,8 @@ static void on_request_line(struct http_conn *c, const struct codec_http_event *
     split_target(c, e->start.target.len);
 }
 
-/* Each response may become as large as the largest so far, and takes a multiple of that while it is built.
- * Two requests and all health checks are always served. */
+/* Returns whether there is memory for another response. Each may become as large as the largest so far, and
+ * takes a multiple of that while it is built. Two requests and all health checks are always served. */
 static bool has_memory(const struct http_conn *c)
 {
     const struct http_server *s = c->server;
@@ -475,7 +475,7 @@ static void on_closed(struct net_conn *conn)
     struct http_conn *c = conn_of(conn);
     net_disarm(conn->loop, &c->timer);
     atomic_fetch_sub(&c->server->conns, 1);
-    if (conn->holds == 0) /* Otherwise the response is still being built. */
+    if (conn->holds == 0) /* With holds left, the response is still being built. */
         set_serving(c, false);
 }
 

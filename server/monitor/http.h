@@ -30,10 +30,10 @@ struct http_request {
     slice origin, host;  /* likewise */
     bool on_loopback;    /* The peer has a loopback address. */
     bool is_secure;      /* The request has come over TLS. */
-    bool by_browser;     /* It has a header that every browser sends, and that a page cannot remove. */
-    bool forwarded;      /* It has a header that proxies add. */
-    bool head;           /* the method is HEAD, so no body is sent */
-    bool openmetrics;    /* The client's Accept header allows the OpenMetrics format. */
+    bool by_browser;  /* The request has a header that every browser sends, and that a page cannot remove. */
+    bool forwarded;   /* The request has a header that proxies add. */
+    bool head;        /* the method is HEAD, so no body is sent */
+    bool openmetrics; /* The client's Accept header allows the OpenMetrics format. */
 };
 
 struct http_reply {

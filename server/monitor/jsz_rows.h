@@ -56,17 +56,17 @@ struct consumer_config_row {
 };
 
 struct consumer_row {
-    slice description; /* Only /metrics sets it. */
+    slice description; /* Only /metrics sets this field. */
     slice labels;      /* /metrics keeps the text of the row's labels here. */
     slice name, created;
-    bool is_unread; /* It is known only for a consumer of this server. */
+    bool is_unread; /* No client receives its messages. Only local consumers set this. */
     slice config;   /* JSON; empty if it was not requested */
     struct ordering_row ordering;
     struct dead_letter_row dead_letter;
     struct position_row delivered, floor;
     struct group_row group;
     double ack_pending, redelivered, waiting, pending;
-    double missed, oldest_waiting; /* Only /metrics sets them. The latter is in seconds. */
+    double missed, oldest_waiting; /* Only /metrics sets these two. `oldest_waiting` is in seconds. */
     bool paused, has_delivered, has_floor, has_group, has_ordering, has_dead_letter;
 };
 
@@ -122,7 +122,7 @@ struct letter_count_row {
 };
 
 struct stream_row {
-    struct stream_config_row limits; /* Only /metrics sets it. */
+    struct stream_config_row limits; /* Only /metrics sets this field. */
     slice labels;                    /* /metrics keeps the text of the row's labels here. */
     slice account, account_name, name, raft_group, created;
     slice config; /* JSON; empty if it was not requested */
@@ -132,8 +132,7 @@ struct stream_row {
     struct codec_json_array sources;       /* The items are of type struct origin_row. */
     struct codec_json_array consumers;     /* The items are of type struct consumer_row. */
     struct codec_json_array letter_counts; /* The items are of type struct letter_count_row. */
-    double
-        dead_letters; /* Only /metrics sets it. It is NAN if no consumer's dead letters go to the stream. */
+    double dead_letters; /* Only for /metrics. NAN if no consumer's dead letters go to the stream. */
     bool has_group, has_state, has_mirror;
 };
 

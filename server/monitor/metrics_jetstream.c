@@ -533,7 +533,7 @@ void metrics_put_jetstream(const struct metrics *m, slice server_name, slice dom
                           z == NULL);
     if (z == NULL)
         return;
-    /* A page of megabytes would otherwise be copied into fresh memory at each doubling. */
+    /* The room is reserved at once, because a page of megabytes would be copied at each doubling. */
     text_reserve(m->text, ROW_BYTES * (w.rows.count + at_most(z->consumers, METRICS_ROWS)));
     put_server(&w);
     put_accounts(&w);

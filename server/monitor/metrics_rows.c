@@ -63,7 +63,7 @@ static slice end_details(struct loop_copies *l, struct codec_json_writer *w)
                : SLICE_EMPTY;
 }
 
-/* Prometheus refuses a page with half a UTF-8 character. */
+/* Cuts the text between characters, because Prometheus refuses a page with half a UTF-8 character. */
 static slice shorten(slice description)
 {
     size_t len = description.len < DESCRIPTION_MAX ? description.len : DESCRIPTION_MAX;
@@ -179,7 +179,7 @@ static bool fill_consumer(const struct jsz *z, const struct copied_consumer *c, 
     return true;
 }
 
-/* Fills the row, but for its consumers and its account's name. */
+/* Fills the row, except for its consumers and its account's name. */
 static bool fill_stream(const struct jsz *z, const struct copied_stream *s, struct stream_row *row)
 {
     const struct js_stream_figures *f = &s->figures;
@@ -205,7 +205,6 @@ static bool fill_stream(const struct jsz *z, const struct copied_stream *s, stru
     return true;
 }
 
-/* Gives the row its first `count` consumers. */
 static bool fill_consumers(const struct jsz *z, const struct copied_stream *s, size_t count,
                            struct stream_row *row)
 {

@@ -71,7 +71,7 @@ void metrics_end_sample(const struct metrics *m, double value)
         struct codec_json_writer number = codec_json_writer_on(out);
         codec_json_int(&number, (int64_t)value);
     } else if (value >= 1e-4 && value < 1e6 && (double)ns / 1e9 == value) {
-        /* This is float_text's result for a duration, which that function finds only by trial. */
+        /* This gives the same text as float_text, which finds it only by trial. */
         size_t len = (size_t)snprintf(text, sizeof text, "%lld.%09lld", ns / 1000000000, ns % 1000000000);
         while (text[len - 1] == '0')
             len--;

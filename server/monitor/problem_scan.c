@@ -221,7 +221,8 @@ static void on_timer(void *ctx)
 {
     struct monitor *m = ctx;
     bool serves = healthz_ok(m);
-    (void)log_report_repeats(m->config.host->log, false); /* The log has no timer of its own. */
+    /* The log has no timer for its summaries of repeats. */
+    (void)log_report_repeats(m->config.host->log, false);
     arm_scan_timer(m, serves ? INT64_MAX : 0);
     if (serves)
         problem_scan(m, &(struct problem_observer){.depth = SCAN_ALL});

@@ -83,14 +83,14 @@ bool query_bool(struct query *q, const char *name)
     return value > 0;
 }
 
-slice query_unknown_switch(const struct query *q, bool (*is_known)(slice name))
+slice query_find_unknown_flag(const struct query *q, bool (*is_known)(slice name))
 {
     for (slice rest = q->text; rest.len > 0;) {
         slice value = cut(&rest, '&');
         const slice key = cut(&value, '=');
         uint8_t text[64];
         size_t len;
-        /* A cache buster such as v=1 is no switch. The Go server's switches have a hyphen in their names. */
+        /* A cache buster such as v=1 is no boolean option. The Go server's have a hyphen in their names. */
         if (bool_of(value) <= 0 || (value.len == 1 && memchr(slice_ptr(key), '-', key.len) == NULL))
             continue;
         if (key.len > sizeof text || !url_unescape(key, true, text, &len) || !is_known(slice_make(text, len)))

@@ -134,7 +134,7 @@ struct survey_server {
     char peer[9];   /* its Raft ID */
     bool member;    /* The server is a member of the meta group. */
     bool jetstream; /* The server runs JetStream in this domain, perhaps without being a member yet. */
-    /* This port has no password, and the server has not said that its own has none. */
+    /* This server's monitoring port has no password, and the surveyed server is not known to lack one too. */
     bool is_guarded;
     /* The survey has sent its requests to this server. */
     bool queried;

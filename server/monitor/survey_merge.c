@@ -83,7 +83,8 @@ static void add_stream_row(struct merger *m, const struct survey_server *server,
     }
 }
 
-/* A port without a password names a stream or consumer only if a server with such a port has a replica. */
+/* Returns whether the reply may name the stream or consumer. A port without a password does so only if a
+ * server whose port has none either has a replica. */
 static bool may_show(const struct survey *s, const struct survey_assignment *a)
 {
     for (size_t i = 0; s->is_public && i < s->server_count; i++) {
@@ -556,7 +557,7 @@ static void add_consumer(struct merger *m, const struct evidence *e)
 
 /* Returns the number of consecutive sightings, from index `at` on, that mention the same account, stream or
  * consumer. */
-static size_t run_length(const struct merger *m, size_t at)
+static size_t count_same_entries(const struct merger *m, size_t at)
 {
     size_t n = 1;
     while (at + n < m->count && by_name(&m->sightings[at], &m->sightings[at + n]) == 0)
@@ -573,7 +574,7 @@ static bool allocate_lists(const struct merger *m)
 {
     struct survey *s = m->survey;
     size_t accounts = 1, streams = 1, consumers = 1;
-    for (size_t at = 0; at < m->count; at += run_length(m, at)) {
+    for (size_t at = 0; at < m->count; at += count_same_entries(m, at)) {
         const struct js_view_name *name = &m->sightings[at].name;
         accounts += starts_account(m, at);
         streams += name->stream.len > 0 && name->consumer.len == 0;
@@ -589,7 +590,7 @@ static void make_items(struct merger *m)
 {
     for (size_t at = 0, n; at < m->count; at += n) {
         const struct sighting *first = &m->sightings[at];
-        n = run_length(m, at);
+        n = count_same_entries(m, at);
         if (starts_account(m, at))
             start_account(m, first);
         if (first->name.stream.len == 0)

@@ -27,7 +27,7 @@ enum { CLAIMS_SUBS = 8, CLAIMS_INBOX_MAX = 48 };
 
 #define CLAIMS_PACK_SUBJECT "$SYS.REQ.CLAIMS.PACK"
 #define CLAIMS_PACK_QUEUE   "responder"
-#define CLAIMS_PACK_INBOX   "PACK" /* The last token of the reply subject. */
+#define CLAIMS_PACK_INBOX   "PACK" /* The last token of the reply subject of a PACK request. */
 /* The payload of a lookup whose sender also reads the line -ACCOUNT|REQUEST of a deleted account. The Go
  * server ignores it. */
 #define CLAIMS_WANTS_DELETION "-"

@@ -103,7 +103,7 @@ static void update(struct claims_call *c, struct jwt_account_work *w, struct jwt
     } else if (untimely != NULL && is_dir_resolver(w) && resolver_has(w->resolver, t->subject)) {
         set_status(c, t->subject, say->invalid, "%s, so the account keeps its present JWT", untimely);
     } else {
-        /* A directory resolver saves even a new account that is not valid yet. */
+        /* A directory resolver saves a new account even if it is not valid yet. */
         const char *why = is_dir_resolver(w) ? resolver_save(w->resolver, c->data, t, false, w->now) : NULL;
         const char *unused = why == NULL ? apply_jwt(w, t) : NULL;
         if (unused != NULL)
@@ -274,7 +274,7 @@ static bool names(const struct delete_request *r, slice account)
     return false;
 }
 
-/* The request may have expired since the other server has executed it. */
+/* Applies another server's deletion. The request may have expired since it was executed there. */
 static void take_deletion(struct claims_call *c, struct jwt_account_work *w, slice account, slice text)
 {
     struct delete_request r;
@@ -314,12 +314,12 @@ static bool put_line(struct claims_call *c, slice prefix, slice account, uint8_t
 static bool put_deletion(struct claims_call *c, const struct resolver *r, slice account)
 {
     size_t len = 0;
-    uint8_t *text = resolver_deletion(r, account, &len);
+    uint8_t *text = resolver_delete_request_of(r, account, &len);
     return put_line(c, SLICE_LIT("-"), account, text, len);
 }
 
-/* Each line of a deletion repeats its whole request. So a pack has at most DELETED_BYTES_MAX of them, and
- * they begin at an account that changes with the time. */
+/* Each line of a deletion repeats its whole request. So a pack has at most DELETED_BYTES_MAX bytes of such
+ * lines, and they begin at an account that changes with the time. */
 #define DELETED_BYTES_MAX ((size_t)16 << 20)
 
 struct packing {
@@ -418,7 +418,7 @@ static struct jwt *keep_newest(const struct jwt_account_work *w, slice text, str
 static bool is_outdated(const struct jwt_account_work *w, const struct jwt *t)
 {
     const struct jwt *loaded = jwt_account_set_find(w->set, t->subject);
-    if (!resolver_keeps(w->resolver, t) && resolver_superseded(w->resolver, t) != NULL)
+    if (!resolver_keeps(w->resolver, t) && resolver_why_superseded(w->resolver, t) != NULL)
         return true;
     return resolver_kind(w->resolver) == OPT_RESOLVER_CACHE && loaded != NULL &&
            (loaded->issued > t->issued || memcmp(loaded->hash, t->hash, sizeof t->hash) == 0);

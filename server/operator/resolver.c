@@ -174,7 +174,7 @@ static bool read_any_jwt(const struct resolver *r, slice account, const char *su
     return rc == 0 && strcmp(err, "out of memory") != 0;
 }
 
-/* [any thread] Does the same for the account's own JWT. */
+/* [any thread] Like read_any_jwt, for the file with the account's own JWT. */
 static bool read_jwt(const struct resolver *r, slice account, struct jwt **out)
 {
     const bool ok = read_any_jwt(r, account, LIVE, out);
@@ -187,7 +187,7 @@ static bool read_jwt(const struct resolver *r, slice account, struct jwt **out)
 
 /* Stores when the JWT in one of the account's files was issued. A delete request was verified when it was
  * stored, and outlasts its signer. Returns false if the file could not be read. */
-static bool read_issued(const struct resolver *r, slice account, const char *suffix, int64_t *issued)
+static bool read_issue_time(const struct resolver *r, slice account, const char *suffix, int64_t *issued)
 {
     char path[DISK_PATH_MAX];
     struct disk_stat st;
@@ -227,7 +227,7 @@ static int write_file(struct resolver *r, slice name, const char *suffix, slice 
     if (rc == 0)
         rc = disk_rename(r->disk, made, path);
     if (rc < 0) {
-        (void)disk_unlink(r->disk, made); /* A file that stays is unused. */
+        (void)disk_unlink(r->disk, made); /* A leftover file is harmless. */
         return rc;
     }
     return disk_sync_dir(r->disk, r->dir);
@@ -260,7 +260,8 @@ static bool has_room(struct resolver *r)
 
 /* Returns whether the stored JWT stays in place of `text`, which was issued at `issued`. Within one second a
  * push wins. Otherwise the greater text does, so that all servers choose the same one. */
-static bool outranks(const struct resolver *r, const struct kept *k, slice text, int64_t issued, bool merge)
+static bool stored_jwt_wins(const struct resolver *r, const struct kept *k, slice text, int64_t issued,
+                            bool merge)
 {
     char err[JWT_ERROR_MAX] = "out of memory";
     uint8_t *file = NULL;
@@ -279,10 +280,11 @@ static bool outranks(const struct resolver *r, const struct kept *k, slice text,
     return wins;
 }
 
-const char *resolver_superseded(const struct resolver *r, const struct jwt *t)
+const char *resolver_why_superseded(const struct resolver *r, const struct jwt *t)
 {
     int64_t deleted, expired;
-    if (!read_issued(r, t->subject, DELETED, &deleted) || !read_issued(r, t->subject, EXPIRED, &expired))
+    if (!read_issue_time(r, t->subject, DELETED, &deleted) ||
+        !read_issue_time(r, t->subject, EXPIRED, &expired))
         return "the account's files could not be read";
     return deleted != NEVER && t->issued <= deleted ? "jwt was deleted, it must be re-issued"
            : t->issued < expired                    ? RESOLVER_OLDER
@@ -317,8 +319,9 @@ static const char *save(struct resolver *r, slice text, struct jwt_text *kept, c
     const struct kept *k = find(r, t->subject);
     if (resolver_keeps(r, t))
         return NULL;
-    const char *why =
-        k != NULL && outranks(r, k, text, t->issued, merge) ? RESOLVER_OLDER : resolver_superseded(r, t);
+    const char *why = k != NULL && stored_jwt_wins(r, k, text, t->issued, merge)
+                          ? RESOLVER_OLDER
+                          : resolver_why_superseded(r, t);
     if (why != NULL)
         return merge ? NULL : why;
     if (k == NULL && !has_room(r))
@@ -368,11 +371,11 @@ const char *resolver_delete(struct resolver *r, slice account, slice request, in
     if (!index_file(r, account, issued))
         return "the stored JWT could not be read";
     struct kept *k = find(r, account);
-    if (k != NULL && outranks(r, k, SLICE_EMPTY, issued, false))
+    if (k != NULL && stored_jwt_wins(r, k, SLICE_EMPTY, issued, false))
         return RESOLVER_REISSUED;
     if (keep_request(r, account, request, issued) < 0)
         return "the deletion could not be recorded";
-    /* The start trusts a JWT's file over a request beside it, so the removal must be durable too. */
+    /* A start trusts a JWT's file over a delete request beside it, so the removal must be durable too. */
     return k == NULL || (remove_jwt(r, k) && disk_sync_dir(r->disk, r->dir) == 0)
                ? NULL
                : "its file could not be removed";
@@ -381,10 +384,10 @@ const char *resolver_delete(struct resolver *r, slice account, slice request, in
 bool resolver_is_restored(const struct resolver *r, slice account, int64_t issued)
 {
     int64_t undone;
-    return read_issued(r, account, RESTORED, &undone) && undone != NEVER && issued <= undone;
+    return read_issue_time(r, account, RESTORED, &undone) && undone != NEVER && issued <= undone;
 }
 
-uint8_t *resolver_deletion(const struct resolver *r, slice account, size_t *len)
+uint8_t *resolver_delete_request_of(const struct resolver *r, slice account, size_t *len)
 {
     char err[JWT_ERROR_MAX];
     uint8_t *text;
@@ -429,13 +432,13 @@ void resolver_each_deleted(const struct resolver *r, void (*fn)(void *ctx, slice
     (void)disk_list(r->disk, r->dir, on_deleted_file, &(struct deleted_scan){fn, ctx});
 }
 
-/* A JWT's file beside a deletion that covers it was restored by an earlier release, so the deletion goes. */
+/* Removes a deletion whose account still has an older JWT, because an earlier release has restored it. */
 static void forget_undone_deletion(void *ctx, slice account)
 {
     struct resolver *r = ctx;
     const struct kept *k = find(r, account);
     int64_t deleted;
-    if (k != NULL && read_issued(r, account, DELETED, &deleted) && k->issued <= deleted)
+    if (k != NULL && read_issue_time(r, account, DELETED, &deleted) && k->issued <= deleted)
         (void)remove_file(r, account, DELETED); /* The next start or reload tries again. */
 }
 
@@ -445,17 +448,17 @@ static int convert_deletion(void *ctx, slice account, slice request, bool is_res
     struct resolver *r = ctx;
     struct jwt *t = jwt_read_generic(request, err);
     int64_t deleted = NEVER;
-    int rc = t == NULL                                     ? (strcmp(err, "out of memory") == 0 ? -ENOMEM : 0)
-             : !is_restored                                ? keep_request(r, account, request, t->issued)
-             : !read_issued(r, account, DELETED, &deleted) ? -EIO
-                                                           : write_file(r, account, RESTORED, request);
+    int rc = t == NULL      ? (strcmp(err, "out of memory") == 0 ? -ENOMEM : 0)
+             : !is_restored ? keep_request(r, account, request, t->issued)
+             : !read_issue_time(r, account, DELETED, &deleted) ? -EIO
+                                                               : write_file(r, account, RESTORED, request);
     if (rc == 0 && deleted != NEVER && deleted <= t->issued)
         rc = remove_file(r, account, DELETED);
     jwt_unref(t);
     return rc;
 }
 
-/* Replaces the file `deletions` of earlier releases by a file for each account. A crash repeats that. */
+/* Replaces the file `deletions` of earlier releases by a file for each account. It is crash-safe. */
 static int convert_deletions(struct resolver *r)
 {
     char path[DISK_PATH_MAX];
@@ -573,8 +576,8 @@ static const char *save_preload(struct resolver *r, const struct opt_preload *p,
         return "jwt subject nkey and provided nkey do not match";
     struct kept *k = find(r, t.subject);
     const slice text = slice_make(p->text->bytes, p->text->len);
-    /* A file of the same second may have been pushed, so it stays. */
-    if (k != NULL && (resolver_keeps(r, &t) || outranks(r, k, SLICE_EMPTY, t.issued, true)))
+    /* A stored JWT of the same second may have been pushed, so the preload does not replace it. */
+    if (k != NULL && (resolver_keeps(r, &t) || stored_jwt_wins(r, k, SLICE_EMPTY, t.issued, true)))
         return NULL;
     if (k != NULL && !is_trusted(r, p->text))
         return NULL;
@@ -616,7 +619,7 @@ void resolver_inherit(struct resolver *r, const struct resolver *old)
         const struct kept *was = find(old, slice_str(k->account));
         if (was == NULL || was->text == NULL || memcmp(was->hash, k->hash, sizeof k->hash) == 0)
             continue;
-        /* Within one second, a push outlasts its preload, but not a new one. */
+        /* Within one second, a pushed JWT wins over an unchanged preload, but not over a new one. */
         const bool is_newer = was->issued != k->issued ? was->issued > k->issued
                                                        : memcmp(was->preload, k->hash, sizeof k->hash) == 0;
         if (!is_newer || !is_trusted(r, was->text))

@@ -55,15 +55,15 @@ bool resolver_keeps(const struct resolver *r, const struct jwt *t);
 /* Returns whether a JWT is stored for the account. */
 bool resolver_has(const struct resolver *r, slice account);
 /* Returns NULL, or a static text if the JWT is deleted or older than one that has expired. */
-const char *resolver_superseded(const struct resolver *r, const struct jwt *t);
+const char *resolver_why_superseded(const struct resolver *r, const struct jwt *t);
 /* Removes the account's JWT from a directory, and keeps `request`, the text of a verified delete request that
  * was issued at `issued`. Returns NULL, or a static text if the JWT is newer than that or the disk fails. */
 const char *resolver_delete(struct resolver *r, slice account, slice request, int64_t issued);
 /* Returns whether release 0.7.0 has restored the account after a delete request of that time. */
 bool resolver_is_restored(const struct resolver *r, slice account, int64_t issued);
 /* Returns the request that has deleted the account, which the caller frees, or NULL. */
-uint8_t *resolver_deletion(const struct resolver *r, slice account, size_t *len);
-/* Calls `fn` for each account that may have such a request. */
+uint8_t *resolver_delete_request_of(const struct resolver *r, slice account, size_t *len);
+/* Calls `fn` for each account that may have a stored delete request. */
 void resolver_each_deleted(const struct resolver *r, void (*fn)(void *ctx, slice account), void *ctx);
 /* Deletes the files of expired JWTs or, in a cache with a TTL, of those that were unused for that long. */
 void resolver_expire(struct resolver *r, int64_t now);

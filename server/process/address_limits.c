@@ -18,11 +18,11 @@ enum { SPACE, DATA, LIMITS };
 
 /* The sizes are 0 for a resource without a limit. They do not change after the start. */
 static struct limit {
-    uint8_t resource; /* It converts to the enum of glibc and to the int of musl. */
+    uint8_t resource; /* This type converts to the enum of glibc and to the int of musl. */
     rlim_t given, lowered;
 } limits[LIMITS] = {[SPACE] = {.resource = RLIMIT_AS}, [DATA] = {.resource = RLIMIT_DATA}};
 
-/* If somebody has lowered the hard limit since the start, this fails, and that limit holds. */
+/* If the hard limit has been lowered since the start, this fails, and that limit holds. */
 static void set_soft_limits(bool raised)
 {
     for (const struct limit *l = limits; l < limits + LIMITS; l++) {
@@ -44,7 +44,7 @@ static void use_reserve(bool on)
         pthread_mutex_unlock(&lock);
 }
 
-/* Each stack counts in full, and the usual 8 MiB would leave a small limit nothing for messages. */
+/* Each thread's stack counts in full, and the usual 8 MiB would leave a small limit no room for messages. */
 static void shrink_stacks(void)
 {
     pthread_attr_t attributes;

@@ -4,9 +4,9 @@
 #include <strings.h>
 
 struct partition {
-    const char *regions; /* The prefix of its regions' names. */
+    const char *regions; /* The prefix of the names of the partition's regions. */
     const char *domain;
-    const char *dual_stack_domain; /* Of the services other than S3, which has a label for that. */
+    const char *dual_stack_domain; /* For the services other than S3, which has a dual-stack label instead. */
 };
 
 static const struct partition *partition_of(slice region)

@@ -38,7 +38,7 @@ static bool admits(const struct net_guard *g, struct net_loop *l, struct env_pip
         if (exposure_refuses(h, kind, address))
             return false;
     }
-    /* NATS and MQTT clients ask the budget themselves. The cluster and its monitoring must go on working. */
+    /* NATS and MQTT clients check the memory budget themselves. The cluster and monitoring are exempt. */
     if ((kind != OPT_PORT_WEBSOCKET && kind != OPT_PORT_LEAF) ||
         memory_admits_connection(h->env->memory, (int64_t)l->conn_count))
         return true;

@@ -59,12 +59,12 @@ static bool cluster_time(const void *ctx, int64_t *ahead)
     return cluster == NULL || js_cluster_majority_time(cluster, ahead);
 }
 
-static struct mqtt_captor find_captor(const void *ctx, slice account, slice subject)
+static struct mqtt_captor find_capturing_stream(const void *ctx, slice account, slice subject)
 {
     const struct js_node *node = *((const struct mqtt_server *)ctx)->jetstream;
     struct mqtt_captor c = {.stream = 0};
     if (node != NULL)
-        c.stream = js_view_find_captor(node, account, subject, &c.is_certain);
+        c.stream = js_view_find_capturing_stream(node, account, subject, &c.is_certain);
     c.is_clustered = c.stream != 0 && js_view_options(node)->clustering.on;
     return c;
 }
@@ -118,7 +118,7 @@ bool mqtt_server_is_needed(const struct options *o)
     return o->mqtt.l.port != 0 || !is_alone(o);
 }
 
-static slice site_of(const struct options *o)
+static slice mqtt_site_name(const struct options *o)
 {
     if (mqtt_is_site(o))
         return o->server_name;
@@ -145,7 +145,7 @@ static struct mqtt_settings settings_of(const struct mqtt_server *s, const struc
         .alone = alone,
         .is_clustered = o->cluster.port != 0,
         .is_edge = mqtt_is_edge(o),
-        .site = site_of(o),
+        .site = mqtt_site_name(o),
         .may_extend_hub = jetstream_is_clustered(o) && jetstream_has_hub(o),
         .only_relays = m->l.port == 0,
         .hubs = o->leafnodes.remote_count,
@@ -156,7 +156,7 @@ static struct mqtt_settings settings_of(const struct mqtt_server *s, const struc
         .least_replicas = least_replicas(o),
         .cluster_size = cluster_size,
         .cluster_time = cluster_time,
-        .find_captor = find_captor,
+        .find_captor = find_capturing_stream,
         .cluster_ctx = s,
         .replicas_are_given = m->stream_replicas > 0,
         .domain = m->js_domain,

@@ -11,9 +11,9 @@ struct mqtt_server;
 
 /* Returns whether the options describe an edge server (mqtt/delivery/edge.h). */
 bool mqtt_is_edge(const struct options *o);
-/* Returns whether these options make the server a site (mqtt/delivery/forward.h). */
+/* Returns whether the server is an MQTT site: a named leaf node with MQTT's streams but no domain. */
 bool mqtt_is_site(const struct options *o);
-/* Returns whether they make its cluster a site for the hubs that this server dials. */
+/* Returns whether these options make the server's cluster an MQTT site for the hubs that it dials. */
 bool mqtt_is_cluster_site(const struct options *o);
 /* Returns whether the server has an mqtt block, or may have to relay the MQTT messages of other servers. */
 bool mqtt_server_is_needed(const struct options *o);

@@ -42,7 +42,7 @@ struct jwt_account_set;
 struct settings_jwts {
     /* Sets the accounts, the trust and the system account of `cfg`. Returns false on allocation failure. */
     bool (*describe)(struct jwt_account_set *, int64_t now, struct arena *, struct accounts_config *cfg);
-    struct jwt_account_set *set; /* NULL: there are none */
+    struct jwt_account_set *set; /* the accounts from JWTs, or NULL */
 };
 /* The table of accounts and users; `old` as in accounts_new. */
 struct accounts *settings_accounts(const struct options *o, struct client_host *h, unsigned slots,

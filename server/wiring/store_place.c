@@ -40,7 +40,7 @@ static bool has_store(struct disk *d, const char *dir)
     return has;
 }
 
-static void add_lasting(struct places *p, const char *base, const char *rest)
+static void add_persistent_place(struct places *p, const char *base, const char *rest)
 {
     char *dir = p->dirs[p->count];
     if (base != NULL && base[0] == '/' && snprintf(dir, DISK_PATH_MAX, "%s/%s", base, rest) < DISK_PATH_MAX &&
@@ -58,11 +58,11 @@ static void find_places(const struct opt_jetstream *js, struct places *p)
     p->count = FIRST_LASTING;
     if (home == NULL && getpwuid_r(geteuid(), &user, room, sizeof room, &found) == 0 && found != NULL)
         home = found->pw_dir; /* A service may have no HOME. */
-    add_lasting(p, variable("XDG_STATE_HOME"), "midge");
-    add_lasting(p, home, ".local/state/midge");
+    add_persistent_place(p, variable("XDG_STATE_HOME"), "midge");
+    add_persistent_place(p, home, ".local/state/midge");
 }
 
-/* Returns whether TMPDIR was set for this run, as by a test script, and not for the whole login. */
+/* Returns whether TMPDIR was set for this process, as by a test script, and not for the whole login. */
 static bool has_own_tmpdir(void)
 {
     static const char *const shared[] = {"/tmp", "/var/tmp", "/usr/tmp", "/dev/shm"};
@@ -84,14 +84,14 @@ static bool has_own_tmpdir(void)
     return home == NULL || !files_path(own, home, "tmp") || strcmp(dir, own) != 0;
 }
 
-static bool prefers_temporary(struct disk *d)
+static bool prefers_temporary_dir(struct disk *d)
 {
     return has_own_tmpdir() || variable("container") != NULL || variable("KUBERNETES_SERVICE_HOST") != NULL ||
            exists(d, "/.dockerenv") || exists(d, "/run/.containerenv");
 }
 
-/* A directory on a volume that is not mounted is chosen too, so that the start fails. The store may be on
- * that volume. */
+/* Returns whether a new store may be made in the directory. One on a volume that is not mounted is chosen
+ * too, so that the start fails: the store may be on that volume. */
 static bool takes_new_store(struct disk *d, const char *dir)
 {
     char point[DISK_PATH_MAX], probe[DISK_PATH_MAX];
@@ -117,7 +117,7 @@ static size_t choose_default(const struct places *p, struct disk *d, char *err, 
         }
         found = i;
     }
-    for (size_t i = FIRST_LASTING; found == p->count && i < p->count && !prefers_temporary(d); i++)
+    for (size_t i = FIRST_LASTING; found == p->count && i < p->count && !prefers_temporary_dir(d); i++)
         found = takes_new_store(d, p->dirs[i]) ? i : found;
     return found < p->count ? found : TEMPORARY;
 }

@@ -6,7 +6,7 @@
  *
  *   two of them have a store                              the start fails
  *   one has a store                                       that one
- *   TMPDIR is set for this run, or in a container         the temporary one, where users mount their volumes
+ *   TMPDIR is set for this process, or in a container     the temporary one, where users mount their volumes
  *   a lasting one is writable                             that one
  *   otherwise                                             the temporary one
  *

@@ -248,7 +248,7 @@ static bool check_type(struct oidc_token *t, const struct oidc_issuer *issuer)
                              oidc_quote(issuer->type).text);
 }
 
-/* An alias `aud` counts only for a token without that claim, such as an access token of Cognito. */
+/* An alias of `aud` counts only if the token has no `aud`, as in an access token of Cognito. */
 static const struct oidc_value *audience_of(const struct oidc_token *t, const struct oidc_issuer *issuer)
 {
     const struct oidc_value *aud = oidc_member(t->claims, SLICE_LIT("aud"));

@@ -75,7 +75,7 @@ static bool are_disjoint(uint64_t ours, uint64_t theirs)
 }
 
 /* Returns another outbound connection that leads to a different JetStream, or NULL. */
-static const struct gateway *rival_of(const struct gateway_set *set, uint64_t id)
+static const struct gateway *gateway_to_other_jetstream(const struct gateway_set *set, uint64_t id)
 {
     for (size_t i = 0; id != 0 && set != NULL && i < set->count; i++) {
         uint64_t other = atomic_load(&set->gateways[i]->cluster_id);
@@ -91,7 +91,7 @@ static void note_if_foreign(struct gateway *g)
 {
     const struct gateway_set *set = gateways_now(gateways_of(g));
     uint64_t ours = local_id(gateways_of(g)), theirs = atomic_load(&g->cluster_id);
-    const struct gateway *rival = ours == 0 ? rival_of(set, theirs) : NULL;
+    const struct gateway *rival = ours == 0 ? gateway_to_other_jetstream(set, theirs) : NULL;
     bool disjoint =
         rival != NULL || ((ours == 0 || ours != theirs) &&
                           are_disjoint(atomic_load(&gateways_of(g)->members), atomic_load(&g->members)));

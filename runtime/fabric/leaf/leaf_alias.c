@@ -103,7 +103,7 @@ bool leaf_rename_requestor(struct leaf *f, struct message *m, struct codec_out *
 bool leaf_may_name_requestor(const struct leaf *f, slice reply, slice hdr)
 {
     slice value;
-    /* An accepted peer that calls itself a hub is not one by this server's choice. */
+    /* A peer that dials in and calls itself a hub is not trusted as one: this server did not choose it. */
     const bool is_own_hub = f->link.dial != NULL && f->link.peer.spoke;
     return reply.len == 0 || hdr.len == 0 || is_own_hub || f->principal.account->system ||
            !codec_headers_get_unchecked(hdr, SLICE_LIT(CLIENT_INFO_HEADER), &value);

@@ -15,7 +15,7 @@ bool leaf_may_extend(const struct leaf_nodes *n)
            (o->is_apart == NULL || !o->is_apart(o->joins_ctx));
 }
 
-/* Returns whether the remote has the first address of the system account's. */
+/* Returns whether the remote has the first URL of the system account's remote. */
 static bool has_system_address(const struct leaf *f)
 {
     const struct account *system = accounts_system(accounts_now(f->link.params->accounts));
@@ -36,7 +36,7 @@ static bool leads_to_system_hub(const struct leaf *f)
            leaf_has_system_link(f, delivery_on(f->link.params->delivery, f->link.conn.loop));
 }
 
-/* Only hubs without a domain can have the same one and yet another JetStream. */
+/* Returns whether this server extends the peer's JetStream. Equal, non-empty domains prove that. */
 static bool is_extension(const struct leaf *f)
 {
     const struct leaf_nodes *n = leaf_nodes_of(f);
@@ -50,9 +50,10 @@ void leaf_extension_decide(struct leaf *f, slice domain)
     f->is_extension = is_extension(f);
 }
 
-/* A hub that has vanished from the system account may come back, so its connection stays an extension. A Go
- * server has no forwarding queues to gain. */
-static void redial_misjudged(const struct leaf_nodes *n)
+/* Closes the connections for which `is_extension` has proved wrong, so that they are dialled again. A hub
+ * that has vanished from the system account may come back, so its connection stays. So does one to a Go
+ * server, which has no forwarding queues. */
+static void redial_wrong_extensions(const struct leaf_nodes *n)
 {
     for (const struct leaf_dial *d = n->dials; d != NULL; d = d->next) {
         struct leaf *f = d->leaf;
@@ -69,12 +70,12 @@ void leaf_extension_meet_system_hub(struct leaf *f, slice domain)
     if (!slice_eq(domain, n->options.info.domain))
         n->has_met_other_domain = true;
     snprintf(n->system_cluster, sizeof n->system_cluster, "%s", f->cluster);
-    redial_misjudged(n);
+    redial_wrong_extensions(n);
 }
 
 void leaf_extension_note_interest(const struct leaf *f, slice subject)
 {
     if (f->link.dial != NULL && slice_starts(subject, SLICE_LIT("$SYS.REQ.SERVER.")) &&
         atomic_load(&f->principal.account->system))
-        redial_misjudged(leaf_nodes_of(f));
+        redial_wrong_extensions(leaf_nodes_of(f));
 }

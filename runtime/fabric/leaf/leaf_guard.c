@@ -82,7 +82,7 @@ bool leaf_has_system_link(const struct leaf *f, struct delivery *d)
     const slice subject = slice_str(text), own_prefix = slice_first(subject, subject.len - strlen("VARZ"));
     const struct sublist_result *r = delivery_match_inside(d, system, subject);
     for (uint32_t i = 0; !found && i < r->plain_count; i++)
-        found = leaf_is_origin_of(r->plain[i]) && slice_starts(sub_subject(r->plain[i]), own_prefix);
+        found = leaf_is_origin_of_sub(r->plain[i]) && slice_starts(sub_subject(r->plain[i]), own_prefix);
     return found;
 }
 
@@ -93,7 +93,7 @@ static bool extends_jetstream(const struct leaf *f, struct delivery *d)
     return leaf_rules_same_domain(leaf_rules_of(f)) && leaf_has_system_link(f, d);
 }
 
-/* A cluster that is a site does not extend the hub, although it may have a link in the system account. */
+/* A cluster with MQTT streams of its own does not extend the hub, even with a link in the system account. */
 bool leaf_shares_jetstream(struct delivery *d, const struct delivery_peer *to)
 {
     const struct leaf *f = leaf_of(link_of_peer(to));

@@ -39,14 +39,14 @@ static bool leads_to_same_hub(const struct leaf *f, const struct leaf *other)
            (f->cluster[0] != '\0' ? strcmp(f->cluster, other->cluster) : strcmp(f->name, other->name)) == 0;
 }
 
-static bool lets_pass(const struct leaf *f, slice subject, bool to_peer)
+static bool permissions_let_cross(const struct leaf *f, slice subject, bool to_peer)
 {
     return to_peer ? leaf_rules_to_peer(leaf_rules_of(f), subject, SLICE_EMPTY, SLICE_EMPTY)
                    : leaf_rules_from_peer(leaf_rules_of(f), subject, SLICE_EMPTY) == LEAF_ALLOW;
 }
 
-/* Returns the mark of an import, or an empty slice if the message does not cross in the exporter's account.
- */
+/* Returns the pseudo queue group that says that an import was applied, or an empty slice if the message does
+ * not also cross in the exporter's account. */
 static slice mark_of(const struct leaf *f, const struct account *exporter, slice subject, bool to_peer,
                      char text[LEAF_IMPORT_MARK])
 {
@@ -60,7 +60,7 @@ static slice mark_of(const struct leaf *f, const struct account *exporter, slice
         return SLICE_EMPTY;
     pthread_mutex_lock(&a->lock);
     const struct leaf *o = a->leafs;
-    while (o != NULL && !(leads_to_same_hub(f, o) && lets_pass(o, subject, to_peer)))
+    while (o != NULL && !(leads_to_same_hub(f, o) && permissions_let_cross(o, subject, to_peer)))
         o = o->next;
     slice mark = o == NULL ? SLICE_EMPTY : write_mark(slice_str(o->remote_account), subject, text);
     pthread_mutex_unlock(&a->lock);
@@ -76,7 +76,8 @@ struct marking {
 };
 
 /* Marks a service import, and those that the exporter applies to the request in turn. */
-static void mark_service(struct marking *m, const struct service_import *im, slice subject, unsigned depth)
+static void mark_service_import(struct marking *m, const struct service_import *im, slice subject,
+                                unsigned depth)
 {
     SCOPED_OUT text = {.grow = array_grow_out};
     slice there = import_exporter_subject(im, subject, &text);
@@ -84,7 +85,7 @@ static void mark_service(struct marking *m, const struct service_import *im, sli
         m->count += mark_of(m->leaf, im->exporter->account, there, true, m->room->texts[m->count]).len > 0;
     for (size_t i = 0; there.len > 0 && depth < CHAIN_MAX && i < im->exporter->service_count; i++) {
         if (codec_subject_matches(im->exporter->services[i].local, there))
-            mark_service(m, &im->exporter->services[i], there, depth + 1);
+            mark_service_import(m, &im->exporter->services[i], there, depth + 1);
     }
 }
 
@@ -100,9 +101,9 @@ void leaf_mark_imports(struct delivery *d, const struct leaf *f, slice subject, 
         m.count += mark_of(f, passed->exporter, passed->subject, true, room->texts[0]).len > 0;
     for (size_t i = 0; i < passed->service_count; i++) {
         const struct service_import *im = passed->services[i];
-        /* The list also has the imports of messages that this one has caused. */
+        /* The list also has the imports of messages that this one has caused, so subjects must match. */
         if (im->importer->account == f->principal.account && codec_subject_matches(im->local, subject))
-            mark_service(&m, im, subject, 1);
+            mark_service_import(&m, im, subject, 1);
     }
     const size_t count = m.count;
     if (count == 0)
@@ -116,7 +117,7 @@ void leaf_mark_imports(struct delivery *d, const struct leaf *f, slice subject, 
 
 /* ---- from the peer ---- */
 
-static bool has_marks(const struct origin *from)
+static bool has_import_marks(const struct origin *from)
 {
     return from->group_count > 0 && slice_starts(from->groups[from->group_count - 1], SLICE_LIT(MARK_PREFIX));
 }
@@ -124,7 +125,7 @@ static bool has_marks(const struct origin *from)
 bool leaf_has_imported(const struct origin *from, const struct account *exporter, slice subject)
 {
     char text[LEAF_IMPORT_MARK];
-    if (!has_marks(from))
+    if (!has_import_marks(from))
         return false;
     const struct leaf *f = leaf_of(link_of_peer(from->self));
     slice mark = mark_of(f, exporter, subject, false, text);
@@ -137,7 +138,7 @@ bool leaf_has_imported(const struct origin *from, const struct account *exporter
 
 bool leaf_repeats_stream_import(const struct leaf *f, const struct origin *from, slice subject)
 {
-    const struct share *share = has_marks(from) ? account_share(f->principal.account) : NULL;
+    const struct share *share = has_import_marks(from) ? account_share(f->principal.account) : NULL;
     SCOPED_OUT text = {.grow = array_grow_out};
     bool repeats = false;
     for (size_t i = 0; share != NULL && !repeats && i < share->stream_count; i++) {

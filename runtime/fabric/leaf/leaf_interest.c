@@ -223,7 +223,7 @@ static enum remote_sub_kind kind_of(const struct sub *sub)
     return cluster_of(sub).len > 0 ? REMOTE_SUB_REMOTE : REMOTE_SUB_SERVER;
 }
 
-bool leaf_is_origin_of(const struct sub *sub)
+bool leaf_is_origin_of_sub(const struct sub *sub)
 {
     const enum delivery_kind by = delivery_kind(sub);
     return (by == DELIVERY_LEAF || by == DELIVERY_ROUTE) && kind_of(sub) >= REMOTE_SUB_REMOTE;
@@ -532,7 +532,7 @@ void leaf_advertise(struct leaf *f, slice subject)
     advertise_replayed_subject(f, NULL, subject, SLICE_EMPTY, 0, 1);
 }
 
-void leaf_advertise_own(struct leaf *f, slice subject)
+void leaf_advertise_connection_interest(struct leaf *f, slice subject)
 {
     struct leaf_account *a = f->at->leafs;
     pthread_mutex_lock(&a->lock);

@@ -100,20 +100,20 @@ struct leaf_options {
     /* Keeps the system account from extending the peer's JetStream. It is set if this server has no
      * JetStream, and nothing indicates that its cluster has. */
     bool no_extension;
-    bool mqtt_edge;         /* This is an MQTT edge server (mqtt/delivery/edge.h). */
-    bool mqtt_site;         /* This is an MQTT site (mqtt/delivery/forward.h). */
-    bool serves_mqtt;       /* This server has an MQTT listener. */
-    slice mqtt_domain;      /* The js_domain of the mqtt block, or empty. */
-    bool mqtt_cluster_site; /* This server's cluster is such a site for the hubs that it dials. */
+    bool mqtt_edge;    /* This is an MQTT edge server (mqtt/delivery/edge.h). */
+    bool mqtt_site;    /* This server has MQTT's streams but no domain: a site (mqtt/delivery/forward.h). */
+    bool serves_mqtt;  /* This server has an MQTT listener. */
+    slice mqtt_domain; /* The js_domain of the mqtt block, or empty. */
+    bool mqtt_cluster_site; /* This server's cluster is an MQTT site for the hubs that it dials. */
     bool may_extend_hub;    /* The configuration lets this server extend the JetStream of a hub. */
     /* The accounts in default_js_domain. They use another server's streams, so this is no site for them. */
     const slice *redirected_accounts;
-    const slice *redirected_domains; /* The domain of each, which may be empty. */
+    const slice *redirected_domains; /* The domain of each of those accounts, which may be empty. */
     size_t redirected_account_count;
     /* [any loop] Called when the system account has connected to a hub. Returns whether this server
      * extends the hub's JetStream. If NULL, `same_domain` decides. */
     bool (*joins)(void *ctx, bool same_domain);
-    /* [any loop] Returns whether this server is known not to extend that hub. It may be NULL. */
+    /* [any loop] Returns whether this server is known not to extend a hub's JetStream. May be NULL. */
     bool (*is_apart)(void *ctx);
     void *joins_ctx;
     /* [first loop] Reports that the hub of a remote with `migrate` is unreachable or, with `there`,

@@ -44,13 +44,12 @@
 
 #define LEAF_DUPLICATE "Duplicate Remote LeafNode Connection"
 
-/* MQTT's state in a connection, which its hooks keep. */
+/* MQTT's state in a leaf connection. Only the hooks of mqtt/hooks.h change it. */
 struct mqtt_leaf {
-    /* The connection as a bridge (mqtt/leaf/bridge.c). Other loops may read the names once `state` is not
-     * NONE. */
+    /* The connection as an MQTT bridge (mqtt/leaf/bridge.c). Any loop may read the names after NONE. */
     struct leaf_bridge {
         struct delivery_service service;
-        struct sub *subs[2]; /* The offer and the `_out` subjects, while the bridge is offered. */
+        struct sub *subs[2]; /* While it is offered: its announcement, and its `_out` subjects. */
         _Atomic enum leaf_bridge_state { LEAF_BRIDGE_NONE, LEAF_BRIDGE_OPEN, LEAF_BRIDGE_USED } state;
         char name[MQTT_BRIDGE_NAME];
         char own[MQTT_NAME_HASH]; /* The hash by which the hub knows this side. */
@@ -59,7 +58,7 @@ struct mqtt_leaf {
      * (mqtt/delivery/forward.h). */
     _Atomic uint64_t neighbour;
     _Atomic uint64_t site;    /* The hash that the peer has named as a site, or 0. */
-    atomic_bool peer_follows; /* The peer has shown on this connection that it can follow such a queue. */
+    atomic_bool peer_follows; /* The peer has shown on this connection that it can read a forwarding queue. */
     atomic_bool peer_serves;  /* A server on the peer's side keeps its MQTT sessions in this domain. */
     bool is_guest;            /* The peer has named this domain as that of its MQTT sessions. */
     bool has_alias;           /* `neighbour` is the hash of the hub's name (mqtt/delivery/bridge.h). */
@@ -69,8 +68,7 @@ struct leaf {
     struct link link; /* first; its owner is the leaf_nodes */
     /* The configured user that the peer logged in as. The connection owns the name. */
     struct principal_user rate_user;
-    char *
-        stamp; /* The value that names its login (delivery/stamp.h). NULL on the spoke, and without a name. */
+    char *stamp; /* The publisher's header for its login (stamp.h); NULL on the spoke, or without a name. */
     struct rate_view rate; /* a copy for monitoring, under the outbox lock */
     /* The peer's identity. Its permissions apply through `rules`, except allow_responses. */
     struct principal principal;
@@ -223,7 +221,7 @@ struct leaf_nodes {
     struct websocket_loop *websocket; /* for remotes dialled over WebSocket; first loop */
     bool stopped;                     /* Only the first loop uses this flag. */
     atomic_bool has_met_other_domain; /* The hub of the system account has another domain. */
-    char system_cluster[ROUTE_NAME];  /* The cluster of that hub, or empty; first loop. */
+    char system_cluster[ROUTE_NAME];  /* [first loop] the system account's hub cluster, or empty */
     bool took_remotes;                /* the TLS contexts of options.remotes have been handed on */
     pthread_mutex_t alias_lock;
     struct leaf_alias *aliases; /* under the lock */
@@ -386,12 +384,12 @@ bool leaf_has_system_link(const struct leaf *f, struct delivery *d);
 bool leaf_shares_jetstream(struct delivery *d, const struct delivery_peer *to);
 /* [any, online] Returns whether the message belongs to MQTT sessions in which the peer has no part. */
 bool leaf_withholds_mqtt_state(const struct leaf *f, struct delivery *d, slice subject, slice topic);
-/* Returns whether the permissions keep each side from following the other's $MQTT_msgs. */
+/* Returns whether the permissions keep each side from reading the other's forwarding queue. */
 bool leaf_bars_mqtt_queues(const struct leaf *f, struct delivery *d);
 /* Advertises plain interest of this server to the peer. */
 void leaf_advertise(struct leaf *f, slice subject);
 /* Advertises plain interest that only this connection has. */
-void leaf_advertise_own(struct leaf *f, slice subject);
+void leaf_advertise_connection_interest(struct leaf *f, slice subject);
 /* [any, online] Lets the peer reply to a message that is about to be sent to it. */
 void leaf_note_sent(struct leaf *f, const struct message *m, int64_t now);
 /* Lets this server's hub get the replies to an authorized request of its own. */
@@ -403,7 +401,7 @@ void leaf_note_received(struct leaf *f, const struct message *m);
 bool leaf_may_extend(const struct leaf_nodes *n);
 /* [first loop] Sets `is_extension` at the first INFO of the dialled server, which has this domain. */
 void leaf_extension_decide(struct leaf *f, slice domain);
-/* These close the dialled connections for which that decision has proved wrong. Call the first when the
+/* These close the dialled connections for which `is_extension` has proved wrong. Call the first when the
  * system account has logged in at its hub, and the second for each new subscription of a peer. */
 void leaf_extension_meet_system_hub(struct leaf *f, slice domain);
 void leaf_extension_note_interest(const struct leaf *f, slice subject);
@@ -439,10 +437,10 @@ void leaf_release_name(struct leaf_account *a, struct leaf *f);
 enum { LEAF_IMPORT_MARK = 32 };
 struct leaf_import_marks {
     char texts[PASSED_IMPORTS_MAX][LEAF_IMPORT_MARK];
-    slice *groups; /* The caller frees this. */
+    slice *groups; /* The caller frees this array. */
 };
-/* [any, online] Adds the marks of the imports that the current message has passed to the frame's groups,
- * which then point into `room`. */
+/* [any, online] Adds a pseudo queue group for each import that the current message has passed
+ * (leaf_imports.c) to the frame's groups, which then point into `room`. */
 void leaf_mark_imports(struct delivery *d, const struct leaf *f, slice subject, struct delivery_frame *to,
                        struct leaf_import_marks *room);
 /* Implements delivery_ops.has_imported. */
@@ -459,7 +457,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *m, slice pay
 struct account *leaf_account_of_run(struct link *l, slice account, struct origin *from);
 bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool known_subject);
 
-/* MQTT's hooks handle their messages with the following steps. */
+/* MQTT's hooks send and publish their messages with the following functions. */
 
 /* [any, online] Returns whether the peer may receive the message, and counts it as withheld otherwise. */
 bool leaf_peer_may_receive(struct delivery *d, struct account *a, const struct delivery_frame *to,
@@ -467,9 +465,9 @@ bool leaf_peer_may_receive(struct delivery *d, struct account *a, const struct d
 /* [any, online] Sends an authorized message. Returns whether the connection has accepted it. */
 bool leaf_send_frame(struct delivery *d, struct origin *from, struct account *a,
                      const struct delivery_frame *to, struct message *m);
-/* Returns whether this side takes the size of the peer's message. */
+/* Returns whether the peer's message is within this side's max_payload. */
 bool leaf_takes_message(const struct leaf *f, struct message *m);
-/* Returns whether the peer's frame refers targets to this server (delivery/targets.h). */
+/* Returns whether the peer's frame has subjects for this server to check (delivery/targets.h). */
 bool leaf_refers_targets(const struct origin *from);
 /* Publishes the peer's authorized message. `sent` is its subject before the mappings. */
 void leaf_publish(struct leaf *f, struct delivery *d, struct origin *from, slice sent, struct message *m);
@@ -519,7 +517,7 @@ static inline struct leaf *leaf_of_sub(const struct sub *s)
     return delivery_kind(s) == DELIVERY_LEAF && p->behind == NULL ? leaf_of(link_of_peer(p)) : NULL;
 }
 /* Returns whether the subscription has come over a leaf connection of any server in this cluster. */
-bool leaf_is_origin_of(const struct sub *s);
+bool leaf_is_origin_of_sub(const struct sub *s);
 static inline struct leaf_nodes *leaf_nodes_of(const struct leaf *f)
 {
     return f->link.owner;

@@ -148,7 +148,7 @@ static bool allows_mqtt_api(const struct codec_permission *p)
     return some;
 }
 
-/* Repeats the hub's leaf_rules_hides_mqtt_state on the lists of its INFO. */
+/* Computes the hub's result of leaf_rules_hides_mqtt_state from the permission lists in its INFO. */
 static bool hub_hides_mqtt_state(const struct leaf_rules *r, const struct leaf_rules_config *c)
 {
     const slice hello = SLICE_LIT(MQTT_HELLO);

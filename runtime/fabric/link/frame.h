@@ -27,15 +27,15 @@ enum { FRAME_VIA_ID = 16 }; /* characters */
 /* Returns the FRAME_VIA tag of a received message, or an empty slice. */
 static inline slice frame_via(const struct origin *from)
 {
-    return peers_via(from);
+    return peers_via_tag(from);
 }
 
 /* The names that precede a frame's queue groups. */
 struct frame_marks {
-    slice first;                             /* such as the result of frame_via; may be empty */
-    bool unrequested;                        /* adds PEERS_UNREQUESTED */
-    uint64_t number;                         /* Unless it is 0, it follows the groups (PEERS_NUMBER). */
-    const struct targets_referral *referral; /* Its names follow `first`; may be NULL. */
+    slice first;      /* such as the result of frame_via; may be empty */
+    bool unrequested; /* adds PEERS_UNREQUESTED */
+    uint64_t number;  /* The message's number (PEERS_NUMBER), which follows the groups; 0 for none. */
+    const struct targets_referral *referral; /* Targets for the peer to check; may be NULL. */
 };
 
 /* Fills `e` with the subject, reply, marks, queue groups and sizes. The caller adds the verb and the fields
@@ -83,7 +83,7 @@ void frame_read_free(struct frame_message *f, struct origin *from);
 /* ---- the publisher's stamp ----
  *
  * A leaf connection to a Go server takes no message above max_payload, and a Go server in a cluster passes
- * on to its leaf nodes what it gets. So a message that only its stamp puts above that goes without it. */
+ * on to its leaf nodes what it gets. So the header is dropped if only it makes the message too large. */
 
 struct stamped;
 /* Returns the most bytes that a stamped message may have on a route or gateway. */

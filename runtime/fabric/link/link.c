@@ -343,7 +343,7 @@ static void begin(struct link *l, const struct link_kind *kind, const struct lin
     l->pinged = env_mono_ns(params->env);
     make_label(l);
     kind->init(l);
-    link_follow_settings(l);
+    link_apply_new_settings(l);
     l->silent = l->silent || compression_possible(l->offered_compression);
     bool secure = params->tls != NULL && kind->tls_first;
     int64_t timeout =

@@ -58,12 +58,11 @@ struct link_params {
     struct compression compression;               /* all zero: this kind does not support compression */
     struct net_tls_context *tls;                  /* NULL: none */
     slice tls_name;         /* TLS server name for a peer dialled by IP address; empty: that address */
-    struct net_guard guard; /* for the listener */
+    struct net_guard guard; /* lets the listener count and limit connections before their login */
     /* The log budgets that all accepted connections share: [0] before their authentication, [1] after it. */
     struct log_budget log_budgets[2]; /* It must be the last member, for link_params_copy. */
 };
 
-/* Returns whether the connection belongs to a link. */
 bool link_owns(const struct net_conn *);
 
 /* Returns the parameters with new budgets. An assignment would race with the links that use the old ones. */
@@ -173,18 +172,18 @@ struct link {
     struct peer_check *check; /* routes and gateways: authentication in progress (peer_auth.h) */
     struct net_timer auth_timer, ping_timer;
     uint32_t pings_out;
-    uint32_t pongs_owed;                   /* Unlike `pings_out`, it falls by only one with each PONG. */
-    _Atomic int64_t drained;               /* monotonic ns: the peer has answered a PING from that time */
-    atomic_bool wants_ping;                /* link_is_drained has requested a PING. */
-    uint32_t header_allowance;             /* bytes of headers that do not count toward max_payload */
-    uint32_t max_payload;                  /* bytes above which a message closes the link; set by the kind */
-    bool rate_limited;                     /* kind->admits is asked about each message; set by the kind */
-    bool received_connect;                 /* the acceptor has received CONNECT */
-    bool authenticated;                    /* link_authenticated was called */
-    bool silent;                           /* no PING may be sent until link_may_ping */
-    struct log_budget log_budget;          /* for errors and warnings */
-    bool auth_timeout_tls_only;            /* the authentication timeout covers only TLS; set by the kind */
-    bool to_proxy;                         /* the TLS handshake is with a proxy; set by the kind */
+    uint32_t pongs_owed;          /* Unlike `pings_out`, this count falls by only one with each PONG. */
+    _Atomic int64_t drained;      /* monotonic ns: when the last PING that the peer has answered was sent */
+    atomic_bool wants_ping;       /* link_is_drained has requested a PING. */
+    uint32_t header_allowance;    /* bytes of headers that do not count toward max_payload */
+    uint32_t max_payload;         /* bytes above which a message closes the link; set by the kind */
+    bool rate_limited;            /* kind->admits is asked about each message; set by the kind */
+    bool received_connect;        /* the acceptor has received CONNECT */
+    bool authenticated;           /* link_authenticated was called */
+    bool silent;                  /* no PING may be sent until link_may_ping */
+    struct log_budget log_budget; /* for errors and warnings */
+    bool auth_timeout_tls_only;   /* the authentication timeout covers only TLS; set by the kind */
+    bool to_proxy;                /* the TLS handshake is with a proxy; set by the kind */
     _Atomic(const char *) close_requested; /* the reason given to link_request_close, or NULL */
     atomic_bool renew;                     /* the configuration has changed */
     const char *unwanted; /* the reason given to link_replace, or NULL; under the outbox lock */
@@ -201,7 +200,7 @@ struct link {
     _Atomic(enum compression_mode) effective_compression;
     struct net_layer *pack;   /* the compression layer; NULL: none */
     bool websocket;           /* the connection was accepted over WebSocket */
-    const char *needs_secret; /* that of its websocket_request, or NULL */
+    const char *needs_secret; /* copied from the link's websocket_request, or NULL */
     bool late_closes;         /* The value of link_settings.late_closes at the last read. */
     bool agreed;
     bool input_is_compressed; /* buffered input after the current line is compressed */

@@ -1,4 +1,4 @@
-/* Sends and receives notes (link.h). */
+/* Sends and receives notes, the extra protocol lines between midge servers (link.h). */
 #include "fabric/link/link_private.h"
 
 #include "delivery/peer_streams.h"
@@ -43,7 +43,7 @@ void link_join_surveys(struct link *l)
 }
 
 /* Returns the account that a question names, or NULL, and sets the origin of the peer's messages. */
-static struct account *account_of_question(struct link *l, slice name, struct origin *from)
+static struct account *account_of_query(struct link *l, slice name, struct origin *from)
 {
     if (l->peer.kind == DELIVERY_LEAF)
         return l->kind->account_of_run(l, SLICE_EMPTY, from);
@@ -55,20 +55,20 @@ static struct account *account_of_question(struct link *l, slice name, struct or
 static void on_survey(struct link *l, slice words)
 {
     struct origin from;
-    struct account *a = account_of_question(l, receivers_account_in(words), &from);
-    receivers_on_question(delivery_of(l), &l->peer, &from, a, words);
+    struct account *a = account_of_query(l, receivers_account_of_query(words), &from);
+    receivers_on_query(delivery_of(l), &l->peer, &from, a, words);
 }
 
-/* A question about an account that this server does not know stays open. */
-static void on_ask(struct link *l, slice words)
+/* A query about an account that this server does not know gets no reply. */
+static void on_stream_query(struct link *l, slice words)
 {
     struct origin unused;
     slice name = words;
     (void)link_note_word(&name);
     (void)link_note_word(&name);
-    struct account *a = account_of_question(l, name, &unused);
+    struct account *a = account_of_query(l, name, &unused);
     if (a != NULL)
-        peer_streams_on_ask(delivery_of(l), &l->peer, a, words);
+        peer_streams_on_query(delivery_of(l), &l->peer, a, words);
 }
 
 slice link_note_word(slice *words)
@@ -97,13 +97,13 @@ void link_on_ok(struct link *l, slice line)
     if (slice_eq_str(verb, "PACE"))
         link_on_pace_note(l, words);
     else if (slice_eq_str(verb, "ASK"))
-        on_ask(l, words);
+        on_stream_query(l, words);
     else if (slice_eq_str(verb, "TELL"))
-        peer_streams_on_tell(delivery_of(l), &l->peer, words);
+        peer_streams_on_verdict(delivery_of(l), &l->peer, words);
     else if (slice_eq_str(verb, "DENIES"))
-        receivers_on_denies(delivery_of(l), &l->peer);
+        receivers_on_deny_notice(delivery_of(l), &l->peer);
     else if (slice_eq_str(verb, "FORGET"))
-        receivers_on_forget(delivery_of(l), &l->peer);
+        receivers_on_invalidation(delivery_of(l), &l->peer);
     else if (slice_eq_str(verb, "SURVEY"))
         on_survey(l, words);
     else if (slice_eq_str(verb, "SURVEYED"))

@@ -20,7 +20,7 @@ static inline void link_counter_add(_Atomic uint64_t *n, uint64_t more)
 
 /* Copies the current settings into the link. It runs at each read, so a reload takes effect with the peer's
  * next PING at the latest. */
-static inline void link_follow_settings(struct link *l)
+static inline void link_apply_new_settings(struct link *l)
 {
     const struct link_settings *now = link_settings_of(l->params);
     l->parser.max_control_line = now->max_control_line;
@@ -30,7 +30,6 @@ static inline void link_follow_settings(struct link *l)
 
 /* ---- link_read.c ---- */
 
-/* The connection's callbacks `bytes` and `sunk`. */
 size_t link_on_bytes(struct net_conn *conn, slice all);
 void link_on_body_filled(struct net_conn *conn);
 /* Frees the message whose payload is incomplete, if there is one. */
@@ -40,7 +39,7 @@ void link_drop_pending(struct link *l);
 
 /* Returns whether `in` begins with a line that may be a note, and whose end has not arrived. */
 bool link_is_partial_note(slice in);
-/* Handles a line +OK, which may be a note. */
+/* Handles a +OK line, which may carry a note from a midge server. */
 void link_on_ok(struct link *l, slice line);
 
 /* ---- link_ping.c ---- */
@@ -58,7 +57,6 @@ void link_choose_compression(struct link *l, int64_t rtt);
 
 /* ---- link_tls.c ---- */
 
-/* The connection's callback `secured`. */
 void link_on_secured(struct net_conn *conn, const char *error);
 
 /* ---- link_pace.c ---- */

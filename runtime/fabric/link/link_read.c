@@ -267,7 +267,7 @@ size_t link_on_bytes(struct net_conn *conn, slice all)
     const uint8_t *prefetched = in.ptr;
     struct delivery *d = delivery_on(l->params->delivery, conn->loop);
     struct run_tries tries = RUN_TRIES_INIT;
-    link_follow_settings(l);
+    link_apply_new_settings(l);
     delivery_begin_read(d);
     while (!conn->closing && conn->sink == NULL && conn->parked == 0) {
         struct codec_fabric_event e;

@@ -117,7 +117,7 @@ static size_t stamp_limit_of(const struct delivery_peer *to)
     return frame_stamp_limit(link_of_peer(to), atomic_load_explicit(&to->requeues, memory_order_relaxed));
 }
 
-/* Does the same, after it has removed a stamp that makes the message too large for the peer. */
+/* Sends the message as a frame, without the publisher's header if that makes it too large for the peer. */
 static bool send_frame(struct delivery *d, struct origin *from, struct account *a, slice mark,
                        const struct delivery_frame *to, struct message *m)
 {

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* With fewer other addresses in a host name, one route from each server connects them all. */
+/* If a host name has fewer other addresses than this, one route from each server connects them all. */
 enum { SPLIT_ADDRESSES = 3 };
 
 /* Returns true if the dial is unnecessary, because a route to that server exists already. */
@@ -95,12 +95,12 @@ static bool is_wanted(const struct fabric *f, slice account)
     return account.len == 0 || (pool_size(f) > 0 && pool_is_dedicated(f, account));
 }
 
-static bool dials_configured(const struct known_server *s, const struct fabric_url *url, slice account)
+static bool dials_configured_url(const struct known_server *s, const struct fabric_url *url, slice account)
 {
     return !s->dial.over && s->explicit && same_url(url, &s->url) && slice_eq(account, s->account);
 }
 
-static void begin_explicit(struct fabric *f, const struct fabric_url *url, slice account)
+static void dial_configured_url(struct fabric *f, const struct fabric_url *url, slice account)
 {
     struct known_server *s = new_server(f, url, account);
     s->explicit = true;
@@ -111,10 +111,10 @@ static void begin_explicit(struct fabric *f, const struct fabric_url *url, slice
 static void add_explicit(struct fabric *f, const struct fabric_url *url, slice account)
 {
     for (const struct known_server *s = f->servers; s != NULL; s = s->next) {
-        if (dials_configured(s, url, account))
+        if (dials_configured_url(s, url, account))
             return;
     }
-    begin_explicit(f, url, account);
+    dial_configured_url(f, url, account);
 }
 
 static bool has_route(const struct fabric *f, const struct known_server *s)
@@ -131,13 +131,14 @@ void servers_dial_rest(struct route *r)
 {
     struct fabric *f = fabric_of(r);
     const struct known_server *own = server_of(r->link.dial);
-    if (own->extra || !dials_configured(own, &own->url, own->account) || own->dial.found < SPLIT_ADDRESSES)
+    if (own->extra || !dials_configured_url(own, &own->url, own->account) ||
+        own->dial.found < SPLIT_ADDRESSES)
         return;
     for (const struct known_server *s = f->servers; s != NULL; s = s->next) {
-        if (!s->extra && dials_configured(s, &own->url, own->account) && !has_route(f, s))
+        if (!s->extra && dials_configured_url(s, &own->url, own->account) && !has_route(f, s))
             return;
     }
-    begin_explicit(f, &own->url, own->account);
+    dial_configured_url(f, &own->url, own->account);
 }
 
 /* Starts one dial to the URL for the pool and one for each pinned account, unless that dial exists

@@ -3,8 +3,8 @@
  * The header comes once, before any other byte of a connection, TLS included. The first 6 bytes decide:
  * "PROXY " is version 1, 0D 0A 0D 0A 00 0D is version 2, anything else is no header and stays unread. Source:
  * the HAProxy specification, read as Go nats-server 2.15 reads it:
- * words of a version 1 line are divided by runs of white space, ports may have leading zeros, only stream
- * transports are taken.
+ * words of a version 1 line are divided by any amount of white space, ports may have leading zeros, only
+ * stream transports are taken.
  *
  * Limits: a version 1 line is at most 107 bytes with its CR LF; a version 2 header at most 16 + 65,535.
  * Nothing is allocated. Rules of calls: codec.h. */

@@ -91,7 +91,7 @@ struct js_snapshot_request {
     int64_t window_size; /* the most unacknowledged bytes */
     bool no_consumers;
     bool check; /* verify all messages first */
-    bool runs;  /* The reply names the stream's runs (stream/runs.h). */
+    bool runs;  /* The reply lists the server runs that have written the stream (stream/runs.h). */
 };
 
 /* Names the cluster that a restore tries first, unless the stream's placement names one. */
@@ -107,7 +107,7 @@ struct js_replace_request {
     slice id;             /* for JS_SERVER_REMOVE: its id; empty: use `peer` */
     bool wait;            /* keep the server until the others have the data */
     bool keep_copies;     /* for JS_SERVER_REMOVE: refuse what meta_lead_check_leave refuses */
-    bool gives_up_copies; /* The streams that only that server holds begin again, empty. */
+    bool gives_up_copies; /* Streams whose only copy is on the removed server begin again, empty. */
 };
 
 struct js_move_request {
@@ -229,8 +229,8 @@ struct js_api_sink {
     /* Returns true if the stored stream could not be recovered and nothing is about to open it. May be
      * NULL. */
     bool (*has_failed)(void *ctx, slice account, slice stream);
-    /* Is called for each refusal. Returns true if the sink will pass or refuse the request again, and the
-     * refusal is dropped. May be NULL. */
+    /* Is called for each refusal. Returns true if the sink will retry or refuse the request later, so that
+     * this refusal is not sent. May be NULL. */
     bool (*postpone)(void *ctx, slice reply, const struct js_failure *);
 };
 
@@ -262,10 +262,9 @@ struct js_api_options {
 
 /* ---- lifecycle and requests ---- */
 
-/* Creates the engine. */
 struct js_api *js_api_new(const struct js_api_options *);
-/* Logs who has made the change of a finished task, if it has made one. js_api_done does that itself. A task
- * without a call must be a purge or a message delete. */
+/* Logs which user has made the change of a finished task, if it has changed anything. js_api_done calls this
+ * itself. A task without a call must be a purge or a message delete. */
 void js_api_log_change(const struct js_api *, const struct js_task *, const struct js_task_result *);
 /* Frees the engine, which may be NULL, and all tasks. Unfinished requests get no reply, and js_api_done
  * must not be called for their tasks. */
@@ -325,7 +324,7 @@ void js_api_batch_abandoned(struct js_api *, slice account, slice stream, slice 
 
 /* Returns the number of unfinished requests. */
 size_t js_api_inflight(const struct js_api *);
-/* [any thread] Returns about how many of them are the account's. Accounts can share a counter. */
+/* [any thread] Returns about how many unfinished requests the account has. Accounts can share a counter. */
 size_t js_api_inflight_of(const struct js_api *, slice account);
 
 /* ---- backups and restores, which continue after their tasks have been completed ---- */

@@ -47,13 +47,13 @@ static bool read_lenient(struct js_call *call, const struct codec_json_table *ta
 
 /* Each token of a subject may become a node in several indexes, whose allocation cannot fail. So a body with
  * very many needs room under the memory limit. */
-static bool fits_memory(const struct js_call *call)
+static bool subjects_fit_memory(const struct js_call *call)
 {
     enum { FEW_TOKENS = 1024, BYTES_PER_TOKEN = 512 };
     int64_t tokens = 0;
     for (size_t i = 0; i < call->r.data.len; i++) {
         const uint8_t c = call->r.data.ptr[i];
-        tokens += c == '.' || c == ',' || c == '\\'; /* An escape may stand for a dot. */
+        tokens += c == '.' || c == ',' || c == '\\'; /* A JSON escape may stand for a dot. */
     }
     return tokens <= FEW_TOKENS || memory_budget_admits(call->api->options.memory, tokens * BYTES_PER_TOKEN);
 }
@@ -62,7 +62,7 @@ void *js_body_read(struct js_call *call, const struct codec_json_table *table, b
 {
     call->body = must_calloc(1, table->size);
     call->body_table = table;
-    if (!fits_memory(call))
+    if (!subjects_fit_memory(call))
         js_fail(&call->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     else if (js_document_read(table, call->body, call->r.data, strict, &call->failure) ||
              (strict && call->api->options.lenient && read_lenient(call, table, call->body)))

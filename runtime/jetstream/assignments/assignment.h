@@ -91,7 +91,7 @@ struct stream_assignment {
     slice reply;            /* its reply subject */
     slice restore_state;    /* JSON; empty unless a backup is being restored */
     slice consumers;        /* in a snapshot, the JSON array of its consumers */
-    bool had_restore_state; /* A snapshot has this in place of `restore_state`. */
+    bool had_restore_state; /* A snapshot of the meta group stores this flag instead of `restore_state`. */
     bool has_client;
     bool has_group;
     /* Set by the meta engine if the assignment was replayed at startup or came from a snapshot. No client
@@ -182,7 +182,7 @@ struct meta_snapshot_reader {
  * callbacks keep what they have received. */
 bool meta_snapshot_read(slice block, const struct meta_snapshot_reader *, struct js_failure *why);
 
-/* Returns the initial state for a consumer that has lost all its replicas, with which it waits for a reset.
+/* Returns the initial state for a consumer that has lost all its replicas, which makes it wait for a reset.
  * It is empty if the consumer may just start again, as it may if its messages are lost too. */
 slice consumer_assignment_lost_state(const struct consumer_assignment *, const struct stream_config *);
 

@@ -116,8 +116,9 @@ static struct peer_set not_in(const struct peer_set *ids, const struct asset_gro
 
 /* Gives a consumer whose group has no replica left the initial state that makes it wait for a reset. Returns
  * the kind of entry that the assignment needs. */
-static enum meta_op note_loss(struct consumer_assignment *a, const struct stream_assignment *stream,
-                              const struct group_builder *d)
+static enum meta_op mark_consumer_state_lost(struct consumer_assignment *a,
+                                             const struct stream_assignment *stream,
+                                             const struct group_builder *d)
 {
     a->state = d->peers.count == 0 ? consumer_assignment_lost_state(a, &stream->config) : SLICE_EMPTY;
     return a->state.len > 0 ? META_ASSIGN_CONSUMER_COMPRESSED : META_ASSIGN_CONSUMER;
@@ -150,7 +151,7 @@ static bool move_consumer(const struct follow *w, const struct stand *s, struct 
         peer_set_add(&d.removed, gone.ids[i]);
     if (d.peers.count == 0 && a.config.durable_name.len == 0)
         return lead_propose_consumer(w->lead, META_REMOVE_CONSUMER, &a, f);
-    const enum meta_op op = note_loss(&a, w->stream, &d);
+    const enum meta_op op = mark_consumer_state_lost(&a, w->stream, &d);
     regroup_tidy(&d);
     for (size_t i = 0; i < d.peers.count; i++) /* the targets are the peers if none was left */
         peer_set_remove(&d.removed, d.peers.ids[i]);
@@ -228,7 +229,7 @@ bool lead_replace_in_consumer(struct meta_lead *l, const struct stream_assignmen
     d.group.desired.scale_down = g->has_desired && g->desired.scale_down;
     if (!wait)
         regroup_drop(&d, &gone);
-    const enum meta_op op = note_loss(&a, stream, &d);
+    const enum meta_op op = mark_consumer_state_lost(&a, stream, &d);
     regroup_tidy(&d);
     a.group = *regroup_done(&d);
     return lead_propose_consumer(l, op, &a, f);

@@ -131,8 +131,8 @@ static bool can_hand_over_ephemeral(const struct meta_lead *l, const struct asse
 
 /* Returns whether a file stream has all its copies on servers that have left the cluster. It then keeps its
  * assignment, so that it stays offline until one of them returns. */
-static bool awaits_removed(const struct meta_lead *l, const struct stream_assignment *a,
-                           const struct leaving *w)
+static bool has_copies_only_on_removed(const struct meta_lead *l, const struct stream_assignment *a,
+                                       const struct leaving *w)
 {
     const struct copies c = locate_replicas(&l->placement_view, &a->group, &w->ids);
     return a->config.storage == STORE_FILE && !w->wait && !w->may_return && !w->gives_up && c.leaves &&
@@ -147,7 +147,7 @@ static bool reassign(struct meta_lead *l, const struct stream_assignment *a, con
     const struct asset_group *g = &a->group;
     struct peer_set base = target_or_current_peers(g), stay = base, excluded = {0}, next;
     slice cluster = g->has_desired ? g->desired.cluster : g->cluster;
-    if (awaits_removed(l, a, w) || !regroup_begin(d, g))
+    if (has_copies_only_on_removed(l, a, w) || !regroup_begin(d, g))
         return false;
     for (size_t i = 0; i < w->ids.count; i++)
         peer_set_remove(&stay, w->ids.ids[i]);
@@ -396,7 +396,7 @@ static struct peer_set peers_outside_meta_group(const struct placement_state *s,
 bool meta_lead_awaits_removed(struct meta_lead *l, const struct stream_assignment *a)
 {
     const struct leaving w = {.ids = peers_outside_meta_group(lead_refresh(l, false), &a->group)};
-    return awaits_removed(l, a, &w);
+    return has_copies_only_on_removed(l, a, &w);
 }
 
 bool meta_lead_begin_again(struct meta_lead *l, const struct stream_assignment *a, int64_t now,

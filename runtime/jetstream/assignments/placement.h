@@ -100,7 +100,7 @@ struct placement_request {
 /* The reasons for which servers were rejected, collected over all attempts. Zero it first. */
 struct placement_refusal {
     bool offline, exclude_tag, storage, unique_tag, other, no_cluster, not_midge, no_tier;
-    bool is_provisional;        /* A server lacks room only according to reports. */
+    bool is_provisional;        /* A server lacks room only according to its last report, which may be old. */
     uint64_t missing, excluded; /* bit sets over the first 64 placement tags */
 };
 

@@ -128,7 +128,7 @@ int64_t account_usage_limit(const struct account_usage *u, enum store_kind kind)
     return get(&u->limit[USAGE_ALL][kind]);
 }
 
-static uint64_t toward_limit(const struct account_usage *u, unsigned tier, enum store_kind kind)
+static uint64_t usage_toward_limit(const struct account_usage *u, unsigned tier, enum store_kind kind)
 {
     assert(tier > USAGE_ALL && tier < USAGE_TIERS);
     return cluster_wide_usage(u, atomic_load_explicit(&u->tiered, memory_order_relaxed) ? tier : USAGE_ALL,
@@ -142,7 +142,7 @@ uint64_t account_usage_room(const struct account_usage *u, unsigned tier, enum s
     assert(tier > USAGE_ALL && tier < USAGE_TIERS);
     bool tiered = atomic_load_explicit(&u->tiered, memory_order_relaxed);
     *limit = bytes_of(&u->limit[tier][kind]) / (tiered ? 1 : tier);
-    uint64_t used = *limit == 0 ? 0 : toward_limit(u, tier, kind);
+    uint64_t used = *limit == 0 ? 0 : usage_toward_limit(u, tier, kind);
     return used < *limit ? *limit - used : 0;
 }
 
@@ -162,7 +162,7 @@ bool account_usage_fits_replicas(const struct account_usage *u, unsigned from, u
 /* ---- shares ---- */
 
 /* Returns the bytes of this server's streams in a tier, or in USAGE_ALL, on all their replicas. */
-static uint64_t with_replicas(const struct account_usage *u, unsigned tier, enum store_kind kind)
+static uint64_t bytes_on_all_replicas(const struct account_usage *u, unsigned tier, enum store_kind kind)
 {
     uint64_t all = 0;
     for (unsigned r = 1; r < USAGE_TIERS; r++)
@@ -174,7 +174,7 @@ void account_usage_begin_round(struct account_usage *u, unsigned writers)
 {
     for (unsigned tier = 0; tier < USAGE_TIERS; tier++) {
         for (unsigned kind = 0; kind < USAGE_KINDS; kind++)
-            atomic_store(&u->round_began_with[tier][kind], (int64_t)with_replicas(u, tier, kind));
+            atomic_store(&u->round_began_with[tier][kind], (int64_t)bytes_on_all_replicas(u, tier, kind));
     }
     atomic_store(&u->writers, writers);
 }
@@ -191,12 +191,12 @@ bool account_usage_must_pause(const struct account_usage *u, unsigned tier, enum
     const uint64_t limit = times(bytes_of(&u->limit[tier][kind]), tiered ? tier : 1),
                    began = bytes_of(&u->round_began_with[counted][kind]),
                    in_flight = bytes_of(&u->in_flight[kind]),
-                   now = usage_sum(with_replicas(u, counted, kind), in_flight);
-    /* The least shares of all servers add up to one part. */
+                   now = usage_sum(bytes_on_all_replicas(u, counted, kind), in_flight);
+    /* Each server may always add a minimum, and all minimums add up to 1/USAGE_PARTS of the limit. */
     if (now <= began || now - began < limit / USAGE_PARTS / (is_alone ? 1 : writers))
         return false;
     const uint64_t used = cluster_wide_usage(u, counted, kind), grown = now - began;
-    /* The share is a part of what would be left without this server's growth. */
+    /* This server's share is a fraction of what would be left of the limit without its own growth. */
     return used < limit &&
            usage_sum(times(grown, is_alone ? 1 : writers), in_flight) >= usage_sum(limit - used, grown);
 }

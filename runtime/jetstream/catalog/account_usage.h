@@ -19,14 +19,14 @@
 enum { USAGE_ALL = 0, USAGE_TIERS = JS_REPLICAS_MAX + 1, USAGE_KINDS = 2 /* enum store_kind */ };
 
 struct account_usage {
-    _Atomic int64_t local[USAGE_TIERS][USAGE_KINDS]; /* this server's share of the usage */
+    _Atomic int64_t local[USAGE_TIERS][USAGE_KINDS]; /* the bytes that this server stores for the account */
     /* The bytes that the other servers have reported. The entry USAGE_ALL includes bytes that they report
      * without a tier. */
     _Atomic int64_t remote[USAGE_TIERS][USAGE_KINDS];
     /* The limit that applies to a stream with that many replicas. USAGE_ALL has the sum, for monitoring. */
     _Atomic int64_t limit[USAGE_TIERS][USAGE_KINDS];
-    _Atomic int64_t least_limit;                  /* the smallest positive one of those, or 0 */
-    _Atomic int64_t max_ack_pending[USAGE_TIERS]; /* of a consumer with that many replicas; 0 or less: none */
+    _Atomic int64_t least_limit;                  /* the smallest positive limit, or 0 */
+    _Atomic int64_t max_ack_pending[USAGE_TIERS]; /* for consumers with that many replicas; 0 or less: none */
     /* For account_usage_must_pause: the bytes of this server's streams on all replicas when the round began,
      * and the number of servers that share what is left. */
     _Atomic int64_t round_began_with[USAGE_TIERS][USAGE_KINDS];
@@ -35,7 +35,7 @@ struct account_usage {
     _Atomic int64_t in_flight[USAGE_KINDS];
     /* delivery_host.catalog_changes + 1 when this server was last seen to lead all streams, or 0. */
     _Atomic uint64_t alone_at;
-    atomic_bool has_paused; /* A stream waits for the next round. */
+    atomic_bool has_paused; /* A stream has paused until the next round of usage reports. */
     atomic_bool tiered;
     atomic_bool limited; /* at least one limit is finite */
 };
@@ -79,10 +79,10 @@ bool account_usage_fits_replicas(const struct account_usage *, unsigned from, un
  * A publish does not wait for the other servers' usage. So that they cannot each fill what is left of a
  * limit, a server adds only its share of that in one round of reports. */
 
-/* A stream reports its size after it has changed by this part of the limit. That is also the least share. */
+/* A stream reports a change of 1/USAGE_PARTS of the limit at once. A round always allows that much growth. */
 enum { USAGE_PARTS = 64 };
 
-/* [API loop] Begins a round in which `writers` servers may add to the usage. */
+/* [API loop] Begins a round of usage reports, in which `writers` servers may add to the usage. */
 void account_usage_begin_round(struct account_usage *, unsigned writers);
 /* Returns whether this server has used its share of the limit for that tier. If it `is_alone`, its share is
  * all that is left. It returns false at the limit itself, where account_usage_check refuses. */

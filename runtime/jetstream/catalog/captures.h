@@ -12,21 +12,19 @@ struct stream_config;
  * publish acks; or 0 if there is none. Sets whether the account has JetStream. */
 uint32_t catalog_find_captor(struct catalog *, slice account, slice subject, bool *has_account);
 
-/* Returns whether such a stream has a subject that does not begin with "$". */
-bool catalog_has_captors(struct catalog *, slice account);
+/* Returns whether an account's stream that sends PubAcks has a subject that does not begin with "$". */
+bool catalog_has_capturing_streams(struct catalog *, slice account);
 
 /* Returns whether a stream of the account stores a subject of the pattern. A stream that records every inbox
  * does not count: one on ">", or one with a leading wildcard if the pattern begins with an underscore. */
 bool catalog_stores_replies(struct catalog *, slice account, slice pattern);
-/* The same, but every stream counts. */
+/* Returns whether any stream of the account stores the subject. */
 bool catalog_stores_subject(struct catalog *, slice account, slice subject);
 
-/* The catalog may lack the subjects of a stream that is on the disk but not open. These count such streams.
- */
+/* These count the streams that are on the disk but not open, whose subjects the catalog may lack. */
 void catalog_count_unrecovered(struct catalog *, bool is_unrecovered);
 bool catalog_has_unrecovered(struct catalog *);
 
-/* Returns whether the account has JetStream. */
 bool catalog_has_account(struct catalog *, slice account);
 
 /* Copies a stream's configuration, which the caller frees. Returns false, and leaves *out empty, if there is

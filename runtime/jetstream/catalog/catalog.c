@@ -26,7 +26,7 @@ void js_meta_limit(struct catalog *m, const struct js_server_limits *limits, int
 
 static void account_free(struct catalog_account *a)
 {
-    a->subject_owners.count = 0; /* Each drop would pass over all subjects. */
+    a->subject_owners.count = 0; /* Each stream's drop would otherwise scan the whole index. */
     while (a->streams.count > 0)
         catalog_stream_drop(stream_at(a, a->streams.count - 1));
     free(a->streams.items);
@@ -86,7 +86,7 @@ uint32_t catalog_find_captor(struct catalog *m, slice account, slice subject, bo
     return captor;
 }
 
-bool catalog_has_captors(struct catalog *m, slice account)
+bool catalog_has_capturing_streams(struct catalog *m, slice account)
 {
     bool found = false;
     pthread_mutex_lock(&m->lock);

@@ -16,7 +16,7 @@ struct catalog {
     struct names accounts;     /* name -> struct catalog_account */
     uint64_t serials;          /* the last serial or revision that was issued */
     uint64_t reserved[2];      /* bytes that all accounts have reserved, indexed by enum store_kind */
-    atomic_size_t unrecovered; /* captures.h */
+    atomic_size_t unrecovered; /* see catalog_count_unrecovered */
 };
 
 static inline struct catalog_stream *stream_at(const struct catalog_account *a, size_t i)
@@ -61,7 +61,8 @@ bool catalog_check_filters(const struct catalog_stream *, slice name, const stru
 bool catalog_check_dead_letter(const struct catalog_stream *, const struct consumer_config *,
                                struct js_failure *);
 
-/* Such a consumer counts toward no limit, so that it can be created again. */
+/* Returns whether the consumer is offline because its files could not be read. It then counts toward no
+ * limit, so that it can be created again. */
 static inline bool catalog_consumer_is_unreadable(const struct catalog_consumer *c)
 {
     return c->offline != NULL && strcmp(c->offline, CONSUMER_UNREADABLE_TEXT) == 0;

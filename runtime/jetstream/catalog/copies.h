@@ -8,8 +8,8 @@
 struct catalog;
 struct stream_config;
 
-/* Calls `fn` for each such stream of the account. It must neither keep the configuration nor call the
- * catalog. */
+/* Calls `fn` for each stream of the account that has a mirror or sources. `fn` must neither keep the
+ * configuration nor call the catalog. */
 void catalog_each_copy(struct catalog *, slice account, void (*fn)(void *ctx, const struct stream_config *),
                        void *ctx);
 

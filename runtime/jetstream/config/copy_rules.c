@@ -86,8 +86,8 @@ bool copy_header_lines(struct codec_out *out, enum copy_kind kind, slice lines,
     while (lines.len > 0) {
         const uint8_t *end = memchr(lines.ptr, '\n', lines.len);
         slice line = end == NULL ? lines : slice_first(lines, (size_t)(end - lines.ptr) + 1);
-        /* What a dropped line hides goes with it, except for the block's empty line. */
-        is_dropping = (is_dropping && header_lines_is_hidden(block, line) && line.len > 2) ||
+        /* Text after a bare LF in a dropped line is dropped with it, except for the final empty line. */
+        is_dropping = (is_dropping && header_line_follows_bare_lf(block, line) && line.len > 2) ||
                       copy_action_for(kind, line, to) != COPY_KEEP;
         if (!is_dropping)
             codec_out_put(out, line);

@@ -25,7 +25,8 @@ static slice or_all(slice pattern)
 }
 
 /* Lists the effect with the subject `before` + `name` + `after`. A prefix may end in a dot. */
-static bool list_joined(const struct lister *l, struct effect e, slice before, slice name, const char *after)
+static bool list_joined_subject(const struct lister *l, struct effect e, slice before, slice name,
+                                const char *after)
 {
     char text[EFFECT_SUBJECT_MAX];
     struct codec_out out = codec_out_on(text, sizeof text);
@@ -45,8 +46,8 @@ static bool has_text(slice token, const char *text)
     return memmem(token.ptr, token.len, text, strlen(text)) != NULL;
 }
 
-/* Lists the effect with the pattern of all that the destination can become. A reference or function gives one
- * token, except for those that split or slice (interest/transform.h). */
+/* Lists the effect, with a pattern for every subject that the transform's destination can become. A reference
+ * or function gives one token, except for those that split or slice (interest/transform.h). */
 static bool list_destination(const struct lister *l, struct effect e, slice dest)
 {
     char text[EFFECT_SUBJECT_MAX];
@@ -77,7 +78,7 @@ static bool list_transform(const struct lister *l, const struct subject_mapping 
     return !changes_subjects(m) || list_destination(l, e, m->dest);
 }
 
-/* Returns the republish as the validation completes it: from ">" to ">", it follows the transform of the
+/* Returns the republish setting as validation completes it. One from ">" to ">" follows the transform of the
  * stream's only subject. */
 static struct subject_mapping republish_of(const struct stream_config *c)
 {
@@ -101,7 +102,7 @@ static bool list_reads(const struct lister *l, const struct stream_config *c, co
 {
     const struct subject_mapping *transforms = o->subject_transforms.items;
     struct effect e = {.kind = EFFECT_READ, .setting = "origin", .origin = o, .is_mirror = o == &c->mirror};
-    /* An existing consumer delivers what it likes, so the filters of the mirror or source do not count. */
+    /* An existing consumer has its own filters, so those of the mirror or source do not count. */
     e.subject = o->has_consumer ? ALL : or_all(o->filter_subject);
     bool more = (o->subject_transforms.count > 0 && !o->has_consumer) || list(l, e);
     for (size_t i = 0; more && i < o->subject_transforms.count; i++) {
@@ -120,9 +121,10 @@ static bool list_origin(const struct lister *l, const struct stream_config *c, c
                                   .setting = "deliver_subject of the origin",
                                   .subject = o->consumer.deliver_subject,
                                   .origin = o};
-    return (o->external.api.len == 0 || list_joined(l, call, o->external.api, SLICE_EMPTY, ".CONSUMER.>")) &&
+    return (o->external.api.len == 0 ||
+            list_joined_subject(l, call, o->external.api, SLICE_EMPTY, ".CONSUMER.>")) &&
            (o->external.deliver.len == 0 ||
-            list_joined(l, deliver, o->external.deliver, SLICE_EMPTY, ".>")) &&
+            list_joined_subject(l, deliver, o->external.deliver, SLICE_EMPTY, ".>")) &&
            list_reads(l, c, o) && (listen.subject.len == 0 || list(l, listen));
 }
 
@@ -133,7 +135,7 @@ static bool list_mirror(const struct lister *l, const struct stream_config *c)
         .kind = EFFECT_ANSWER, .setting = "mirror_direct for", .origin = &c->mirror, .is_mirror = true};
     return list_origin(l, c, &c->mirror) &&
            ((c->mirror.has_external && !c->mirror_direct) ||
-            list_joined(l, answer, SLICE_LIT("$JS.API.DIRECT.GET"), c->mirror.name, ".>"));
+            list_joined_subject(l, answer, SLICE_LIT("$JS.API.DIRECT.GET"), c->mirror.name, ".>"));
 }
 
 /* ---- streams and consumers ---- */
@@ -159,7 +161,7 @@ static bool list_outputs(const struct lister *l, const struct stream_config *c, 
 {
     const struct subject_mapping republish = republish_of(c);
     const struct effect publish = {.kind = EFFECT_PUBLISH, .setting = "republish", .from = republish.src};
-    /* MQTT publishes what its streams hold, so another way into them reaches every topic. */
+    /* MQTT publishes whatever its streams hold, so anything that feeds one of them reaches every topic. */
     const bool feeds_mqtt =
         stream_kind_is_mqtt(stream_kind_of(c->name)) && (has_origins || c->has_subject_transform);
     return (!stream_config_republishes(c) || list_destination(l, publish, republish.dest)) &&
@@ -208,7 +210,7 @@ static bool is_same_origin(const struct stream_source *a, const struct stream_so
            slice_eq(a->consumer.deliver_subject, b->consumer.deliver_subject);
 }
 
-/* Another destination within the same pattern would move messages to subjects that they did not reach. */
+/* A changed destination is a new effect even within the same pattern, because messages get other subjects. */
 bool effect_includes(const struct effect *wide, const struct effect *narrow)
 {
     const bool is_input = wide->kind == EFFECT_CAPTURE || wide->kind == EFFECT_READ;
@@ -245,7 +247,7 @@ bool stream_effects_equal(const struct stream_config *a, const struct stream_con
            slice_eq(codec_out_slice(&x), codec_out_slice(&y));
 }
 
-static bool does_not_cover(void *wanted, const struct effect *e)
+static bool effect_does_not_cover(void *wanted, const struct effect *e)
 {
     const struct effect *w = wanted;
     return e->kind != w->kind || !codec_subject_matches(e->subject, w->subject);
@@ -253,10 +255,10 @@ static bool does_not_cover(void *wanted, const struct effect *e)
 
 bool stream_has_effect(const struct stream_config *c, enum effect_kind kind, slice subject)
 {
-    return !stream_effects(c, does_not_cover, &(struct effect){.kind = kind, .subject = subject});
+    return !stream_effects(c, effect_does_not_cover, &(struct effect){.kind = kind, .subject = subject});
 }
 
 bool consumer_has_effect(const struct consumer_config *c, enum effect_kind kind, slice subject)
 {
-    return !consumer_effects(c, does_not_cover, &(struct effect){.kind = kind, .subject = subject});
+    return !consumer_effects(c, effect_does_not_cover, &(struct effect){.kind = kind, .subject = subject});
 }

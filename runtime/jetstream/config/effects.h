@@ -16,11 +16,11 @@
 
 enum effect_kind {
     EFFECT_CAPTURE,     /* The stream stores what is published on the subject. */
-    EFFECT_READ,        /* It copies the messages of `origin` that match the subject. */
-    EFFECT_CALL,        /* It sends the requests for an external `origin` to the subject. */
-    EFFECT_ANSWER,      /* It replies to the direct gets of `origin` in its own account and domain. */
-    EFFECT_RENAME,      /* It stores messages under the subject, which consumers then show. */
-    EFFECT_PUBLISH,     /* It publishes messages on the subject. */
+    EFFECT_READ,        /* The stream copies the messages of `origin` that match the subject. */
+    EFFECT_CALL,        /* The stream sends the requests for an external `origin` to the subject. */
+    EFFECT_ANSWER,      /* The stream replies to the direct gets of `origin` in its own account and domain. */
+    EFFECT_RENAME,      /* The stream stores messages under the subject, which consumers then show. */
+    EFFECT_PUBLISH,     /* The stream publishes messages on the subject. */
     EFFECT_DELIVER,     /* A consumer delivers to the subject, for subscribers in `queue`. */
     EFFECT_DEAD_LETTER, /* A consumer publishes dead letters on the subject; api/screen.h authorizes that. */
     EFFECT_KEY,         /* A consumer orders by a header, whose values its info shows. It has no subject. */
@@ -29,7 +29,7 @@ enum effect_kind {
 /* The slices are valid during the call that gets the effect. */
 struct effect {
     enum effect_kind kind;
-    const char *setting; /* names the cause in a refusal */
+    const char *setting; /* the configuration's field that has this effect, for the text of a refusal */
     slice subject;       /* a pattern */
     /* For a rename or a publish: the pattern of the messages that it takes, and the destination as it is
      * configured. `to` also has the header of a key, and the setting of dead letters. */
@@ -50,7 +50,7 @@ enum { EFFECT_SUBJECT_MAX = 4096 };
 bool stream_effects(const struct stream_config *, effect_fn fn, void *ctx);
 bool consumer_effects(const struct consumer_config *, effect_fn fn, void *ctx);
 
-/* Returns whether whatever has the effect `wide` already does all that `narrow` does. */
+/* Returns whether the effect `wide` covers everything that the effect `narrow` does. */
 bool effect_includes(const struct effect *wide, const struct effect *narrow);
 
 /* Returns whether both configurations have the same effects, in the same order. Returns false on allocation

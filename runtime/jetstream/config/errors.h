@@ -23,7 +23,7 @@ enum js_error {
 
 struct js_failure {
     enum js_error error; /* JS_OK: nothing has failed */
-    /* The refusal rests on what other servers have reported of their storage, which may be out of date. */
+    /* The refusal is based on other servers' reports of their storage, which may be out of date. */
     bool is_provisional;
     char text[JS_FAILURE_TEXT];
 };

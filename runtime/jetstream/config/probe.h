@@ -14,10 +14,10 @@
 /* A mirror or source that needs another start than its durable consumer may have names it under this key: a
  * sequence, or "t" and a time in ns. An update cannot change the consumer's configured start. */
 #define RESTART_KEY "_nats.restart_at"
-/* A source that has noticed a rollback within one run gives its origin a mark under this key (stream/runs.h).
- */
+/* A source that has noticed a rollback within one server run of its origin sends the origin a marker under
+ * this key (stream/runs.h). */
 #define MARK_KEY "_nats.mark"
-/* A mirror's probe has this key if the mirror has stopped, so that its origin does not wait for it. */
+/* A mirror that has stopped sets this key in its probe consumer, so that its origin does not wait for it. */
 #define STOPPED_KEY "_nats.stopped"
 /* The identity of the mirror or sourcing stream that has requested the consumer (source/rival.c). */
 #define OWNER_KEY "_nats.owner"

@@ -10,7 +10,7 @@
 
 /* Returns true if "$JS.<token>" has a meaning besides the API, so that no domain can have that name. */
 bool js_token_is_reserved(slice token);
-/* Returns true for the subjects under those tokens, and for the replies of imports and gateways. */
+/* Returns true for subjects under a reserved `$JS.` token, and for the replies of imports and gateways. */
 bool js_subject_is_internal(slice subject);
 /* Returns true for an internal subject, and for the API in any domain. */
 bool js_subject_is_reserved(slice subject);

@@ -15,13 +15,13 @@ enum stream_kind : uint8_t {
     STREAM_KIND_PLAIN,
     STREAM_KIND_KV,
     STREAM_KIND_OBJECTS,
-    STREAM_KIND_RESERVED, /* The name begins with `$`, as those of all later kinds do. */
+    STREAM_KIND_RESERVED, /* The name begins with `$`. So do the names of all kinds that follow. */
     STREAM_KIND_MQTT_OTHER,
     STREAM_KIND_MQTT_MESSAGES,
     STREAM_KIND_MQTT_SESSIONS,
     STREAM_KIND_MQTT_RETAINED,
-    STREAM_KIND_MQTT_STAGED,   /* It holds messages of QoS 2 until their PUBREL. */
-    STREAM_KIND_MQTT_RELEASES, /* It holds the PUBRELs for sessions with consumers. */
+    STREAM_KIND_MQTT_STAGED,   /* The stream holds messages of QoS 2 until their PUBREL. */
+    STREAM_KIND_MQTT_RELEASES, /* The stream holds the PUBRELs for sessions with consumers. */
 };
 
 struct stream_traits {
@@ -29,18 +29,18 @@ struct stream_traits {
     /* The stream holds the queues of MQTT sessions. Its store then has no max_msgs, max_bytes or max_age,
      * because the queues apply those (mqtt/queues/limits.c). */
     bool has_queues;
-    /* State elsewhere would contradict a lost entry, so `replica_ack: written` does not apply. */
+    /* Other streams or clients rely on each stored entry, so `replica_ack: written` does not apply. */
     bool must_sync;
-    /* The stream has its own shares and overdrafts, which let devices log in and drain a full store. */
+    /* The stream has its own quota and may exceed it, so that devices can log in and drain a full store. */
     bool has_own_quota;
-    /* Its push consumers belong to devices, so a backlog without a reader is no problem. */
+    /* The stream's push consumers belong to devices, so a backlog without a reader is no problem. */
     bool has_offline_readers;
 };
 
 enum stream_kind stream_kind_of(slice name);
 struct stream_traits stream_traits_of(const struct stream_config *);
 
-/* Such a stream accepts or refuses each message by its headers, and so takes no runs. */
+/* A reserved stream accepts or refuses each message by its headers, and so takes no trains. */
 static inline bool stream_kind_is_reserved(enum stream_kind kind)
 {
     return kind >= STREAM_KIND_RESERVED;

@@ -120,9 +120,9 @@ static bool is_ignored(const struct consumer *c, const struct codec_ack_reply *t
            is_outdated(c, to);
 }
 
-/* Makes a dead letter with the text of the NAK's Midge-Reason header, if the NAK ends the last delivery.
- * Returns whether it has. */
-static bool exhaust_with_reason(struct consumer *c, uint64_t seq, slice hdr, int64_t now)
+/* Turns the message into a dead letter if this NAK ends its last delivery, with the text of the NAK's
+ * Midge-Reason header. Returns whether it has done so. */
+static bool dead_letter_on_last_nak(struct consumer *c, uint64_t seq, slice hdr, int64_t now)
 {
     slice reason;
     if (c->settings.dead_letter.len == 0 || !codec_headers_get(hdr, SLICE_LIT("Midge-Reason"), &reason) ||
@@ -140,7 +140,7 @@ static void handle_nak(struct consumer *c, const struct codec_ack_reply *to, sli
     if (to->consumer_seq > next_delivery(c) || awaits_ack(c, to->stream_seq) == NULL)
         return;
     advise_nak(c, to->consumer_seq, to->stream_seq, to->delivered, now);
-    if (forget_if_gone(c, to->stream_seq, now) || exhaust_with_reason(c, to->stream_seq, hdr, now))
+    if (forget_if_gone(c, to->stream_seq, now) || dead_letter_on_last_nak(c, to->stream_seq, hdr, now))
         return;
     if (!codec_ack_delay(rest, &wait))
         consumer_log(c, 2, "bad NAK delay value: \"%.*s\"", (int)(rest.len < 128 ? rest.len : 128),
@@ -215,7 +215,7 @@ static bool handle_term(struct consumer *c, const struct codec_ack_reply *to, sl
     if (mark_of(c, to->stream_seq) == CONSUMER_EXHAUSTED)
         return true; /* The message's dead letter is already in flight. */
     (void)forget_if_gone(c, to->stream_seq, now);
-    /* A redriven message that has left the stream fails again, so its kept dead letter stays. */
+    /* A redriven message that has left the stream counts as failed again, so its dead letter stays. */
     if (remarked(c, REMARK_KEPT)->count > 0 && seqmap_get(&state_of(c)->pending, to->stream_seq) == NULL &&
         to->stream_seq < c->next)
         redriven_removed(c, to->stream_seq, false, now);
@@ -231,7 +231,7 @@ void consumer_ack(struct consumer *c, const struct consumer_request *r, int64_t 
     if (!consumer_takes_acks(&c->config) || !codec_ack_reply_read(r->subject, &to) || to.stream_seq == 0)
         return;
     const struct codec_ack ack = codec_ack_read(r->data);
-    /* A worker that hangs on a finished message reads nothing, although it goes on reporting progress. */
+    /* A progress report for a finished message proves no live worker: the worker may hang on that message. */
     if (ack.kind != CODEC_ACK_PROGRESS || awaits_ack(c, to.stream_seq) != NULL)
         used(c, now);
     if (is_ignored(c, &to, ack.kind)) {

@@ -217,7 +217,8 @@ bool start_again(struct consumer *c, uint64_t at, uint64_t lasts_through, int64_
 {
     const struct consumer_entry e = {.kind = CONSUMER_ENTRY_RESET, .stream = at, .count = lasts_through};
     bool written = decide(c, &e, now); /* The state in memory is reset even if its write fails. */
-    if (c->config.sourcing && at == 1 && c->config.opt_start_seq > 1) /* See stored_cursor. */
+    /* It can go below its start; see stored_cursor. */
+    if (c->config.sourcing && at == 1 && c->config.opt_start_seq > 1)
         written &= remark(c, (struct remark){.kind = REMARK_PASSED, .key = REMARK_ONLY, .a = at}, now);
     c->next = at;
     members_free(c);
@@ -240,9 +241,9 @@ bool start_again(struct consumer *c, uint64_t at, uint64_t lasts_through, int64_
     return written;
 }
 
-/* Returns the bound of a new list of last messages, or 0 if the consumer has no such list. As for a new
- * consumer, the list includes the messages that have become the last of their subjects by a removal. */
-static uint64_t renew_lasts(struct consumer *c, int64_t now)
+/* Lists the last message of each subject again, and returns the list's bound, or 0 if the consumer has no
+ * such list. Removals since the last listing count, as for a new consumer. */
+static uint64_t relist_last_per_subject(struct consumer *c, int64_t now)
 {
     struct store_state st;
     const struct seqmap_entry *e;
@@ -269,7 +270,7 @@ static bool reset_at(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at
                  remark_on(c, REMARK_RESET, REMARK_ONLY).b != 0;
     undo_note_start(c, *at, seq == 0);
     bool written = remark(c, (struct remark){.kind = REMARK_LOST, .key = REMARK_ONLY}, now);
-    written &= start_again(c, *at, renew_lasts(c, now), now);
+    written &= start_again(c, *at, relist_last_per_subject(c, now), now);
     if (seq > c->stream->visible + 1)
         written &= remark(c, (struct remark){.kind = REMARK_RESET, .key = REMARK_ONLY, .a = seq}, now);
     /* A mirror or source that attaches resets its consumer, which may supersede a direct one. */

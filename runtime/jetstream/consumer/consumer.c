@@ -12,7 +12,7 @@
 #define FLOOR_CHECK     (60 * NS_PER_SECOND)
 
 /* The value of wake_requested during consumer_run. It suppresses calls of sink->wake, because consumer_run
- * requests the next run when it ends. */
+ * requests the next turn when it ends. */
 #define RUNNING INT64_MIN
 
 void consumer_log(const struct consumer *c, int level, const char *fmt, ...)
@@ -33,7 +33,7 @@ void consumer_log(const struct consumer *c, int level, const char *fmt, ...)
 
 /* ---- the timer ---- */
 
-/* A deadline that moves later is not reported to the owner. The run that then comes too early finds nothing
+/* A deadline that moves later is not reported to the owner. The turn that then comes too early finds nothing
  * to do and requests the right time. */
 void set_timer(struct consumer *c, enum timer which, int64_t at)
 {
@@ -256,7 +256,7 @@ static void check_inactive(struct consumer *c, int64_t now)
     int64_t from = dead_letters_count(c) > 0 ? now : c->last_use;
     if (c->config.has_pause_until) {
         int64_t end = consumer_paused(c, now) ? now : monotonic_of(c->stream, paused_until(c));
-        from = end > from ? end : from; /* Its clients have no reason to stay during a pause. */
+        from = end > from ? end : from; /* Clients need not stay during a pause, so it does not count. */
     }
     if (!is_push(c)) {
         (void)waiting_sweep(c, false, now);
@@ -367,7 +367,7 @@ static void resume_from_state(struct consumer *c, int64_t now)
 {
     consumer_adopt_times(c->store, wall_of(c, now));
     c->next = stored_cursor(c);
-    missed_note_resumption(c, now);
+    missed_note_leader_change(c, now);
     if (awaits_reset(c))
         consumer_log(c, 2, "delivers nothing: %s", LOST_STATE_TEXT);
     requeue_early(c);

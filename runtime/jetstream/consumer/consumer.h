@@ -68,7 +68,7 @@ struct consumer_stream {
      * or delivers. NULL: the owner reports each removal at once. */
     void (*report_removals)(void *owner, int64_t now);
     /* Calls `fn` for the redriven messages in first..last, in any order, except in a work queue. Returns
-     * false if `fn` has. May be NULL. */
+     * false if `fn` has ended the search. May be NULL. */
     bool (*each_copy)(void *owner, uint64_t first, uint64_t last, consumer_copy_fn *fn, void *ctx);
     void *owner;
     slice removed_subject; /* during consumer_removed, the message's subject if the owner knows it */
@@ -159,7 +159,7 @@ struct consumer_sink {
      * false, or is NULL, if the replica is current. */
     bool (*postpone)(void *ctx, const struct consumer_request *);
     /* Returns true if the owner will call consumer_replica_checked with the ticket, once this replica of the
-     * stream has every confirmed change. Returns false, or is NULL, if the replica is current. */
+     * stream has every confirmed change. Returns false if the replica is current already. May be NULL. */
     bool (*check_replica)(void *ctx, int64_t ticket);
     /* Writes a line to the server's log. May be NULL. */
     void (*log)(void *ctx, int level, const char *line); /* levels of store_hooks.log */
@@ -218,7 +218,7 @@ struct consumer_store *consumer_state_store(const struct consumer *);
 /* Handles the timers that are due and delivers at most `budget` messages. It then requests the next call
  * through sink->wake. */
 void consumer_run(struct consumer *, int64_t now, unsigned budget);
-/* Returns true if the next run continues a count or a long series of deliveries. The owner should serve its
+/* Returns true if the next turn continues a count or a long series of deliveries. The owner should serve its
  * other work first. */
 bool consumer_has_long_work(const struct consumer *);
 
@@ -262,7 +262,7 @@ struct consumer_request {
     slice hdr;
     slice data;
     bool late; /* the request was deferred by sink->postpone, and is not deferred again */
-    /* The client's connection and its server, if it is this one. Otherwise `cid` is 0. */
+    /* The client's connection ID and server name, if that is this server. Otherwise `cid` is 0. */
     uint64_t cid;
     slice server;
 };
@@ -284,7 +284,7 @@ void consumer_dead_letter_reply(struct consumer *, uint64_t seq, const struct co
  * count toward max_deliver. Does nothing unless that is the message's last delivery. Only this leader
  * remembers it. */
 void consumer_delivery_not_sent(struct consumer *, uint64_t seq, int64_t ts);
-/* Queues the message of such a delivery for the next subscriber, without its ack wait. */
+/* Queues a message whose delivery was never sent for the next subscriber, without waiting for ack_wait. */
 void consumer_deliver_again(struct consumer *, uint64_t seq, int64_t ts, int64_t now);
 /* A former leader reports an unsent delivery by an ack with this payload, and with `ts` as the subject's
  * timestamp. Other servers ignore that ack. */
@@ -327,7 +327,7 @@ bool consumer_reset(struct consumer *, uint64_t seq, int64_t now, uint64_t *at, 
  * start that RESTART_KEY names. The result is that of consumer_reset. */
 bool consumer_reattach(struct consumer *, int64_t now, struct js_failure *);
 /* Returns true if a tier has to download something before consumer_reset can compare `seq` with the start
- * time. The consumer then asks for a run after the download has ended or stalled. */
+ * time. The consumer then asks for a turn after the download has ended or stalled. */
 bool consumer_reset_waits(struct consumer *, uint64_t seq);
 bool consumer_has_pinned_client(const struct consumer *);
 /* Releases the pin of the pinned client, if there is one. */

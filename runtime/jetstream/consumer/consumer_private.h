@@ -58,10 +58,10 @@ struct request {
     /* For a no_wait request, the time at which it stops waiting for acks at max_ack_pending; otherwise 0. */
     int64_t acks_until;
     int64_t absent_since; /* when its reply subject lost its subscriber, while it is set aside */
-    int64_t ticket;       /* It gets no message until consumer.checked_ticket has reached this. */
+    int64_t ticket;       /* The request gets no message until consumer.checked_ticket has reached this. */
     int64_t min_pending;
     int64_t min_ack_pending;
-    uint64_t worker;  /* see struct workers */
+    uint64_t worker;  /* the connection that has sent the request; see struct workers */
     uint8_t priority; /* PRIORITY_LAST if the request is not JSON */
     bool no_wait;
     bool no_batch; /* it named no batch size: it gets one message, and statuses report 0 as left */
@@ -69,8 +69,8 @@ struct request {
     bool has_id;
     uint8_t id[PIN_ID]; /* its pin id; zeroed if that had the wrong length */
     slice group;        /* like `reply`, points into `text` */
-    slice denied;       /* the same for its worker's deny entries, each followed by a space */
-    bool is_checked;    /* The worker's connection is on this server, and refuses what those entries cover. */
+    slice denied;       /* the deny entries of the request's worker, each followed by a space */
+    bool is_checked;    /* The worker's connection is on this server, and applies the deny entries itself. */
     slice reply;
     uint8_t text[];
 };
@@ -95,7 +95,7 @@ struct last_list {
     uint64_t left;   /* the number of its sequences */
     bool loading;    /* the store has not listed all of them yet; the consumer is `counting` meanwhile */
     bool stale;      /* the list must be read from the store again before it is used */
-    bool is_listed;  /* the store has listed them, and the redriven messages among them are being replaced */
+    bool is_listed;  /* The store has listed the last messages, and redriven ones are being replaced. */
     bool sets_start; /* a new consumer starts at the first entry, once the list is loaded */
 };
 
@@ -124,23 +124,23 @@ struct flow {
     struct flow_probe probe;
     bool awaits_pause; /* TIMER_HEARTBEAT is set to the end of a burst, which comes before the heartbeat. */
     uint64_t replies;  /* The number of requests that the reader has replied to. */
-    int64_t report_at; /* The earliest time for the next push_report. */
+    int64_t report_at; /* The earliest time for the next push_heartbeat_to_mirror. */
 };
 
 /* The connections that have got this leader's deliveries. A *worker* is a connection's id with the number of
  * its server's name in the top byte, or 0 if it is unknown. */
 struct workers {
-    /* From message `first` on, first deliveries went to `worker`. The runs are sorted by `first`. */
-    struct worker_run {
+    /* From message `first` on, first deliveries went to `worker`. The ranges are sorted by `first`. */
+    struct worker_range {
         uint64_t first, worker;
-    } *runs;
+    } *ranges;
     size_t count, cap;
-    struct worker_run last; /* a copy of the last run */
-    /* Maps the messages of all other deliveries to their workers, in `a`. For a delivery that was withheld,
-     * `b` is that of its pending entry, and after workers_time_out it is the complement of that. */
+    struct worker_range last; /* a copy of the last range */
+    /* Maps each message of any other delivery to its worker, in `a`. If the delivery was withheld, `b` is the
+     * `b` of its pending entry, which workers_time_out complements. */
     struct seqmap others;
-    uint64_t withheld; /* a message that was withheld, and stays the same while that lasts; or 0 */
-    char *deny_entry;  /* the entry that has withheld it, or NULL if that is not known */
+    uint64_t withheld; /* one of the withheld messages, which does not change while it is withheld; or 0 */
+    char *deny_entry;  /* the deny entry that withholds that message, or NULL if it is not known */
     char **servers;
     size_t server_count;
 };
@@ -148,10 +148,10 @@ struct workers {
 /* The messages that a limit of the stream has removed before this leader had finished them (missed.c). */
 struct missed {
     uint64_t count;
-    uint64_t without_letter; /* all such removals, if the consumer has dead letters */
+    uint64_t without_letter; /* the count of all such removals, if the consumer has dead letters */
     uint64_t through;        /* The removals at the stream's front are counted up to this sequence. */
-    int64_t lost_at;         /* the time of the last removal that no worker could make up for; 0: none */
-    int64_t log_at[2];       /* The earliest times of the next notice and the next warning. */
+    int64_t lost_at;   /* when a limit last removed a message that no worker could still finish; 0: never */
+    int64_t log_at[2]; /* The earliest times of the next notice and the next warning. */
 };
 
 struct consumer {
@@ -162,15 +162,15 @@ struct consumer {
     const struct consumer_state *state; /* The state inside `store`. */
     struct consumer_config config;
     struct consumer_settings settings; /* The midge settings, parsed from `config`. */
-    bool has_granted_pulls; /* A user with grants has pulled, so deliveries are marked (account/grants.h). */
-    bool is_granted;        /* `config` has JS_GRANTED_KEY, which marks them too. */
+    bool has_granted_pulls; /* A user with grants has pulled, so acks are marked (account/grants.h). */
+    bool is_granted; /* `config` has JS_GRANTED_KEY, so ack subjects get the mark of account/grants.h. */
     int64_t created;
     bool is_new; /* no info has been written yet; `begun` is the starting position */
     struct consumer_position begun;
 
     int64_t timers[TIMERS];
     int64_t wake_requested; /* the time last given to sink.wake */
-    bool budget_spent;      /* the last run delivered as many messages as it was allowed to */
+    bool budget_spent;      /* the last turn delivered as many messages as it was allowed to */
 
     struct filter_index *filters; /* NULL: there are few filters, which are tried one by one */
     struct store_filter_index filters_for_store;
@@ -181,7 +181,7 @@ struct consumer {
     uint64_t next; /* stream sequence: everything below has been considered */
     struct last_list lasts;
     uint64_t ahead;             /* matches in next..counted that are not part of `lasts` */
-    struct seqmap foreign;      /* those of `ahead` that were redriven for another consumer */
+    struct seqmap foreign;      /* the messages counted in `ahead` that were redriven for another consumer */
     uint64_t counted;           /* The last stream sequence that `ahead` covers. */
     struct store_cursor cursor; /* The position of the running count in the store. */
     bool counting;
@@ -220,19 +220,18 @@ struct consumer {
     struct {
         uint64_t seq, next;
         int64_t ts;
-        bool
-            is_reading; /* The store reads the next result, which may leave its cache before the next call. */
+        bool is_reading; /* The store is reading the oldest message, and may evict it before the next call. */
     } oldest;
     struct workers workers;
     /* The members of an MQTT shared subscription, by reply subject (members.c). */
     struct names members;
     uint64_t expired_through; /* no pending message up to this sequence is left to expire */
     uint64_t
-        called_through; /* the pending messages up to this sequence have had their last call (expire.c) */
+        called_through; /* expire.c has made its last check of the pending messages up to this sequence */
     struct codec_out original; /* the restored headers of the last redriven message */
-    int64_t inherits_until;    /* Until then, dead letters that fail have failed under the previous leader. */
+    int64_t inherits_until;    /* Until then, failing dead letters count as the previous leader's. */
     bool unread;               /* no client has used the consumer since its backlog was reported */
-    bool *is_calm;             /* The owner's flag (consumer_check_calm), or NULL. */
+    bool *is_calm; /* The owner's flag that lets scans for problems skip this consumer, or NULL. */
 
     struct waiting waiting;
     int64_t last_ticket, checked_ticket; /* see sink.check_replica */
@@ -240,7 +239,7 @@ struct consumer {
     int64_t pinned_at; /* STORE_TIME_NONE: no client is pinned */
 
     struct flow flow;
-    uint64_t attached_epoch; /* The source_epoch at the engine's creation or last attachment. */
+    uint64_t attached_epoch; /* source_epoch at the engine's creation or last consumer_reattach */
     bool was_attached;       /* consumer_reattach has run on this engine. */
     int64_t bound_at;        /* when `bound` has last changed */
     bool bound;
@@ -318,7 +317,7 @@ static inline const struct seqmap *remarked(const struct consumer *c, enum remar
 {
     return remarks_of(&state_of(c)->remarks, kind);
 }
-/* Call this for each change that can make consumer_is_calm false. */
+/* Makes scans for problems visit the consumer again. Call it whenever consumer_is_calm may turn false. */
 static inline void end_calm(const struct consumer *c)
 {
     if (c->is_calm != NULL)
@@ -330,7 +329,7 @@ static inline bool awaits_reset(const struct consumer *c)
 }
 /* Returns the number of messages that have expired without a delivery, and await their dead letters. */
 size_t dead_letters_undelivered(const struct consumer *);
-/* Such messages do not count, so that expiry takes no capacity from the workers. */
+/* Messages that have expired undelivered do not count, so that expiry takes no capacity from the workers. */
 static inline bool is_at_ack_limit(const struct consumer *c)
 {
     int64_t most = c->config.max_ack_pending;
@@ -361,8 +360,8 @@ void apply_settings(struct consumer *);
 void catch_up(struct consumer *, int64_t now);
 /* Moves the consumer back if its stream was rolled back, and records the stream's term (epochs.c). */
 void follow_epochs(struct consumer *, int64_t now);
-/* Forgets all deliveries, and continues at that sequence (change.c). Unless `lasts_through` is 0, it replaces
- * the bound of the list of last messages. Returns false if that was not written. */
+/* Forgets all deliveries, and continues at sequence `at` (change.c). Unless `lasts_through` is 0, it becomes
+ * the bound of the list of last messages per subject. Returns false if the new state was not written. */
 bool start_again(struct consumer *, uint64_t at, uint64_t lasts_through, int64_t now);
 /* Schedules a write of the state, unless one is scheduled. */
 void flush_soon(struct consumer *, int64_t now);
@@ -446,8 +445,8 @@ bool has_filter(const struct consumer *);
 uint64_t num_pending(const struct consumer *);
 /* Returns num_pending, or an upper bound of it while the count is incomplete. */
 uint64_t num_pending_at_most(const struct consumer *);
-/* Takes a message that was delivered, skipped or removed out of `ahead`. */
-void count_one_less(struct consumer *, uint64_t seq);
+/* Subtracts a message that was delivered, skipped or removed from the count `ahead`. */
+void count_decrement_ahead(struct consumer *, uint64_t seq);
 /* Restarts the count from scratch and takes its first step. */
 void count_restart(struct consumer *);
 /* Takes the next step of the count. Returns true if the count is complete. */
@@ -502,8 +501,8 @@ bool order_building(const struct consumer *);
 void order_delivered(struct consumer *, const struct candidate *, int64_t now);
 /* Removes a message that is no longer pending from the index. c->order must exist. */
 void order_forget(struct consumer *, uint64_t seq);
-/* Returns true if a message that has left the stream stays pending, because a worker has it and it holds a
- * key. */
+/* Returns true if a message that has left the stream stays pending, because a worker still has it and its key
+ * must stay blocked. */
 bool order_outlasts_removal(struct consumer *, uint64_t seq, int64_t now);
 void order_free(struct consumer *);
 /* Returns whether waiting messages have used up the look-ahead. */
@@ -536,22 +535,21 @@ struct redriven {
      * and the reply subject after its length. */
     struct byte_buf unconfirmed;
 };
-/* Creates c->redriven if it is missing. */
 void redriven_open(struct consumer *);
 void redriven_free(struct consumer *);
-/* Fills `unseen` with all held messages. */
+/* Fills `unseen` with all messages that have the mark CONSUMER_HELD. */
 void redriven_list_held(struct consumer *);
 /* Reports that a message was acknowledged or has a new dead letter, so that the dead letter which was kept
  * for it can be deleted. */
 void redriven_finished(struct consumer *, uint64_t seq, int64_t now);
-/* Reports that the stream has removed a message. A kept dead letter then stays for good, unless a worker has
- * the message and `may_finish` it with an ack. */
+/* Reports that the stream has removed a redriven message. Its dead letter is then never deleted, unless a
+ * worker has the message and `may_finish` it with an ack. */
 void redriven_removed(struct consumer *, uint64_t seq, bool may_finish, int64_t now);
 /* Records an ack of a message that may already have a dead letter, so that a redrive skips that letter. `ts`
  * is the message's timestamp. */
 void redriven_note_late_ack(struct consumer *, uint64_t seq, int64_t ts, int64_t now);
-/* Holds the confirmation of an ack until the cleanup has deleted the dead letter `letter`, which the deletion
- * of the consumer would leave behind. Returns false if that letter is not to be deleted. */
+/* Delays the confirmation of an ack until the dead letter `letter` is deleted, because deleting the consumer
+ * first would leave that letter behind. Returns false if the letter is not to be deleted. */
 bool redriven_hold_confirmation(struct consumer *, uint64_t letter, uint64_t seq, slice reply);
 /* Returns the sequence of the dead letter that is still kept for a redriven message, or 0. */
 uint64_t redriven_letter_of(const struct consumer *, uint64_t seq);
@@ -583,15 +581,14 @@ void warn_of_update(const struct consumer *, const struct consumer_config *old);
 void warnings_write(struct codec_json_writer *, const struct consumer *);
 
 /* ---- missed.c: messages that a limit has removed ---- */
-/* Counts message `seq` if it is unfinished. Call it before the consumer forgets the message. */
+/* Counts message `seq` as missed if it is unfinished. Call it before the consumer forgets the message. */
 void missed_note_removal(struct consumer *, uint64_t seq, int64_t now);
-/* Counts the unfinished messages before the stream's first one. Call it before the consumer moves there. */
-void missed_note_overtaking(struct consumer *, int64_t now);
-/* Counts what may have expired while the consumer had no leader. */
-void missed_note_resumption(struct consumer *, int64_t now);
+/* Counts the unfinished messages before the stream's first one as missed. Call it before skipping them. */
+void missed_note_removed_front(struct consumer *, int64_t now);
+/* Counts as missed the messages that may have expired while the consumer had no leader. */
+void missed_note_leader_change(struct consumer *, int64_t now);
 
 /* ---- workers.c: which connection has a message ---- */
-/* Returns the worker that has sent a pull request. */
 uint64_t worker_of_request(struct consumer *, const struct consumer_request *);
 void workers_add(struct consumer *, uint64_t seq, bool is_in_order, uint64_t worker);
 /* Records the worker of a delivery. `is_in_order` says that it is the first delivery of the cursor's message.
@@ -601,8 +598,8 @@ static inline void workers_note(struct consumer *c, uint64_t seq, bool is_in_ord
     if (!is_in_order || worker != c->workers.last.worker || seq < c->workers.last.first)
         workers_add(c, seq, is_in_order, worker);
 }
-/* Writes the member `worker` for a pending message, if this leader knows it. With the sequence 0 it writes
- * `last_worker`, which has got the latest first delivery. */
+/* Writes the JSON member `worker` for a pending message, if this leader knows its worker. With the sequence 0
+ * it writes `last_worker`, the worker that most recently got a new message. */
 void workers_write(struct codec_json_writer *, const struct consumer *, uint64_t seq);
 /* Notes that no receiver may get the message, which is now pending or still the next one. `r` is the last
  * pull that it was offered to, or NULL. */
@@ -621,8 +618,8 @@ void workers_free(struct consumer *);
 
 /* ---- unfinished.c: the requests of unfinished.h ---- */
 void unfinished_list(struct consumer *, const struct consumer_request *, int64_t now);
-/* Handles a skip or a request for a dead letter, and returns false for any other payload. `is_outdated` says
- * that the ack subject is that of an earlier delivery. */
+/* Handles an ack that skips a message or makes it a dead letter, and returns false for any other payload.
+ * `is_outdated` says that the ack subject is that of an earlier delivery. */
 bool unfinished_end(struct consumer *, const struct consumer_request *, uint64_t seq, bool is_outdated,
                     int64_t now);
 
@@ -752,7 +749,6 @@ void exhaust(struct consumer *, uint64_t seq, uint64_t count, int64_t now);
 /* Settles one message like an explicit ack. With `tell`, it also calls sink->settled if retention needs
  * that. */
 void settle(struct consumer *, uint64_t dseq, uint64_t seq, bool tell, int64_t now);
-/* Confirms an ack, if it has a reply subject. */
 void confirm_ack(const struct consumer *, slice reply, uint64_t seq);
 /* Applies an ack according to the ack policy. */
 void acknowledge(struct consumer *, uint64_t dseq, uint64_t seq, int64_t now);
@@ -769,17 +765,17 @@ void push_heartbeat(struct consumer *, int64_t now);
 /* Returns true, and makes its mirror or source attach again, if the consumer takes no acks although an update
  * has given the stream interest retention. The consumer then keeps the messages for its successor. */
 bool push_force_reattach(struct consumer *);
-/* Returns a number that changes with the stream's Raft group, and with each epoch. */
+/* Returns a number that changes with the stream's Raft group, and with each restart (epochs.h). */
 uint64_t source_epoch(const struct consumer *);
-/* Call it when there is nothing to deliver. Sends a mirror the heartbeat that steady deliveries postpone,
- * because that describes the stream. */
-void push_report(struct consumer *, int64_t now);
+/* Sends a mirror a heartbeat, which describes the stream but which steady deliveries would postpone. Call it
+ * when there is nothing to deliver. */
+void push_heartbeat_to_mirror(struct consumer *, int64_t now);
 /* Sends a flow control request to the reader of a mirror's or source's durable consumer, if none is open. The
  * replies show another site that this reader is alive. */
 void push_check_reader(struct consumer *, int64_t now);
-/* Returns true if the consumer feeds a mirror or source, which would pass a removal that can still fail if it
- * learned of sequence `seq`, or of the consumer's position for 0. The consumer then runs again soon. */
-bool undo_holds_copy(struct consumer *, uint64_t seq, int64_t now);
+/* Returns true if the consumer feeds a mirror or source, and must wait before it reveals sequence `seq` (0:
+ * its position), because an earlier removal is not durable yet. The consumer then runs again soon. */
+bool undo_must_delay_source(struct consumer *, uint64_t seq, int64_t now);
 void send_heartbeat(struct consumer *, slice to);
 /* Returns the time, `now` or later, at which replay and the rate limit allow the message. */
 int64_t pace(struct consumer *, const struct store_msg *, size_t size, int64_t now);
@@ -839,7 +835,7 @@ void undo_note_position(struct consumer *);
  * deliver policy. `resumes` marks a reset to the ack floor, which also goes back to messages whose removals
  * fail. */
 void undo_note_start(struct consumer *, uint64_t at, bool resumes);
-/* Notes in the records of the messages first..last that a client has acknowledged them. */
+/* Records that a client has acknowledged the messages first..last, in case a rollback restores them. */
 void undo_acknowledged(struct consumer *, uint64_t first, uint64_t last);
 /* Frees the records of removals that are durable. */
 void undo_trim(struct consumer *);

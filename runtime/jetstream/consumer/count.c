@@ -57,14 +57,14 @@ uint64_t num_pending_at_most(const struct consumer *c)
     return known && matches < most ? matches : most;
 }
 
-void count_one_less(struct consumer *c, uint64_t seq)
+void count_decrement_ahead(struct consumer *c, uint64_t seq)
 {
     c->ahead -= c->ahead > 0;
     if (c->foreign.count > 0)
         seqmap_remove(&c->foreign, seq);
 }
 
-static bool note_foreign(void *ctx, uint64_t seq, slice consumer, slice subject)
+static bool note_redriven_for_other(void *ctx, uint64_t seq, slice consumer, slice subject)
 {
     struct consumer *c = ctx;
     bool is_own = !c->config.direct && !c->config.sourcing && slice_eq(consumer, name_of(c));
@@ -73,12 +73,12 @@ static bool note_foreign(void *ctx, uint64_t seq, slice consumer, slice subject)
     return true;
 }
 
-/* Adds the matches after `counted`, through the stream's last message. */
+/* Adds the matching messages after the sequence `counted`, through the stream's last one, to the count. */
 static void add_to_count(struct consumer *c, uint64_t matches)
 {
     uint64_t last = stream_last_seq(c);
     if (matches > 0 && c->stream->each_copy != NULL)
-        (void)c->stream->each_copy(c->stream->owner, first_uncounted(c), last, note_foreign, c);
+        (void)c->stream->each_copy(c->stream->owner, first_uncounted(c), last, note_redriven_for_other, c);
     c->ahead += matches;
     c->counted = last;
 }
@@ -181,7 +181,7 @@ bool count_new(struct consumer *c)
 bool consumer_update_count(struct consumer *c, int64_t now)
 {
     catch_up(c, now);
-    if (undo_holds_copy(c, 0, now))
+    if (undo_must_delay_source(c, 0, now))
         return false;
     /* While the storage tier is unreachable, the info may show an upper bound. But the reply to a create
      * request needs the true start and the true length of a last_per_subject list, by which clients detect

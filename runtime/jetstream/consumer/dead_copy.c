@@ -88,7 +88,7 @@ static bool begins(slice line, const char *prefix)
 
 /* Returns whether the line has a control header's name, after any number of prefixes. A dead letter adds one
  * prefix to such a line and a redrive removes one, so only a control header becomes one again. */
-static bool is_renamed(slice line)
+static bool is_control_header(slice line)
 {
     while (begins(line, COPY_PREFIX))
         line = slice_from(line, sizeof COPY_PREFIX - 1);
@@ -105,8 +105,8 @@ static void put_original(struct codec_out *out, slice block)
         slice line = header_lines_next(&block);
         if (line.len == 0 || copy_action_for(COPY_DEAD_LETTER, line, NULL) == COPY_DROP)
             continue;
-        /* A hidden line was no header of the original, so it keeps a prefix after a redrive. */
-        for (int n = is_renamed(line) ? 1 + header_lines_is_hidden(whole, line) : 0; n > 0; n--)
+        /* A line after a bare LF was no header, so it gets a second prefix, which a redrive leaves. */
+        for (int n = is_control_header(line) ? 1 + header_line_follows_bare_lf(whole, line) : 0; n > 0; n--)
             codec_out_put(out, SLICE_LIT(COPY_PREFIX));
         codec_out_put(out, line);
         codec_out_put(out, CRLF);
@@ -121,7 +121,7 @@ static slice value_of(slice hdr, const char *name)
 
 enum { SIGNATURE_BYTES = 16, SIGNATURE_TEXT = 2 * SIGNATURE_BYTES };
 
-static void put_counted(struct byte_buf *b, slice text)
+static void put_with_length(struct byte_buf *b, slice text)
 {
     buf_uv(b, text.len);
     buf_slice(b, text);
@@ -136,14 +136,14 @@ static bool make_signature(slice hdr, slice data, slice secret, char text[SIGNAT
     SCOPED_BUF covered = {0};
     uint8_t mac[32];
     for (size_t i = 0; i < countof(names); i++)
-        put_counted(&covered, value_of(hdr, names[i]));
+        put_with_length(&covered, value_of(hdr, names[i]));
     for ((void)header_lines_next(&hdr); hdr.len > 0;) {
         const slice line = header_lines_next(&hdr);
         if (line.len > 0 && copy_action_for(COPY_REDRIVE, line, NULL) != COPY_DROP &&
             !begins(line, "Midge-Source-Time:"))
-            put_counted(&covered, line);
+            put_with_length(&covered, line);
     }
-    put_counted(&covered, SLICE_EMPTY);
+    put_with_length(&covered, SLICE_EMPTY);
     const bool is_whole = !covered.failed;
     if (is_whole) {
         crypt_kek(secret, buf_view(&covered), slice_make(slice_ptr(data), data.len), mac);
@@ -159,7 +159,7 @@ static void put_signature(struct codec_out *out, slice data, slice secret)
     if (!codec_out_ok(out))
         return;
     if (!make_signature(codec_out_slice(out), data, secret, text)) {
-        out->len = out->cap + 1; /* The block counts as failed. */
+        out->len = out->cap + 1; /* This makes codec_out_ok fail for the block. */
         return;
     }
     out->len -= CRLF.len;
@@ -293,7 +293,7 @@ static bool put_inherited_headers(struct codec_out *out, slice block, bool resto
         slice line = header_lines_next(&block), name = slice_from(line, sizeof COPY_PREFIX - 1);
         if (line.len == 0 || copy_action_for(COPY_REDRIVE, line, NULL) == COPY_DROP)
             continue;
-        bool prefixed = begins(line, COPY_PREFIX) && is_renamed(name);
+        bool prefixed = begins(line, COPY_PREFIX) && is_control_header(name);
         codec_out_put(out, restore && prefixed ? name : line);
         codec_out_put(out, CRLF);
         any = true;

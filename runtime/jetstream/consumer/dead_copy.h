@@ -1,4 +1,4 @@
-/* dead_copy.h: the headers of a dead letter, and the reply to it (docs/workers.md).
+/* dead_copy.h: the headers of a dead letter, and the reply to it (docs/api.md).
  *
  * Pure functions; any thread. */
 #ifndef JETSTREAM_DEAD_COPY_H
@@ -51,7 +51,7 @@ bool dead_copy_read(slice hdr, const struct dead_origin *origin, struct dead_let
 /* Returns true if the dead letter has the signature of `origin`. That covers all that a redrive uses. It
  * returns false on allocation failure. */
 bool dead_copy_is_signed(slice hdr, slice data, const struct dead_origin *origin);
-/* Returns true if the dead letter has reached its stream on a way that does not check its publisher: through
+/* Returns true if the dead letter has reached its stream on a path that does not check its publisher: through
  * a source, a stream import, or from a hub (targets_mark_unchecked). */
 bool dead_copy_is_unchecked(slice hdr);
 
@@ -87,8 +87,8 @@ slice dead_copy_redriven_subject(slice hdr);
  * original had no headers. */
 void dead_copy_original_headers(struct codec_out *, slice hdr);
 
-/* Returns true for a dead letter or a redriven message. Its sender gives up a durable message for the PubAck,
- * so the stream must sync it first, whatever its mode. */
+/* Returns true for a dead letter or a redriven message. Its sender deletes its own durable copy when it gets
+ * the PubAck, so the stream must sync it first, whatever its mode. */
 bool dead_copy_needs_sync(slice hdr);
 
 enum dead_reply {

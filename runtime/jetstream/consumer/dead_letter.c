@@ -36,7 +36,7 @@ struct dead_letters {
     struct seq_queue flights; /* by rising deadline */
     struct seqmap sent; /* Maps each message of `flights` to its bytes in `a`, and its deadline in `b`. */
     size_t flight_bytes;
-    struct seqmap undelivered; /* the marked messages that no worker has had */
+    struct seqmap undelivered; /* the messages that await a dead letter and were never delivered */
     /* Maps a message's sequence to its failures for size, in `a`. From OMIT_AFTER on, its dead letter has no
      * body. */
     struct seqmap large;
@@ -65,7 +65,7 @@ static void run_at(struct consumer *c, int64_t at)
 
 /* ---- the queues ---- */
 
-static void begin_flight(struct dead_letters *d, uint64_t seq)
+static void note_letter_in_flight(struct dead_letters *d, uint64_t seq)
 {
     seqmap_put(&d->sent, seq);
     seq_queue_push(&d->flights, seq);
@@ -200,7 +200,7 @@ static bool mark_and_queue(struct consumer *c, uint64_t dseq, uint64_t seq, int6
     uint32_t random;
     c->sink->random(c->ctx, &random, sizeof random);
     mark -= (1 + random % (CONSUMER_NONCES - 1)) * CONSUMER_NONCE_UNIT;
-    /* The key becomes durable with the mark. After a failure, `publish` tries again. */
+    /* The signing key is saved with the message's mark. After a failure here, `publish` tries again. */
     (void)make_secret(c, now);
     if (!decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, dseq, seq, 1, mark}, now))
         return false;
@@ -322,7 +322,7 @@ static void hold(struct consumer *c, uint64_t seq, int64_t now)
 {
     uint64_t dseq = seqmap_get(&state_of(c)->pending, seq)->a;
     (void)decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, dseq, seq, 1, CONSUMER_HELD}, now);
-    /* A held message keeps a reason only if its dead letter has no body, so that max_age spares it. */
+    /* A CONSUMER_HELD message keeps a reason only if its dead letter has no body. max_age then spares it. */
     slice reason = is_omitted(c->dead, seq) ? SLICE_LIT("omitted") : SLICE_EMPTY;
     (void)remark(c, (struct remark){.kind = REMARK_REASON, .key = seq, .text = reason}, now);
     redriven_finished(c, seq, now);
@@ -452,7 +452,7 @@ static const char *publish(struct consumer *c, struct store_msg *m, int64_t mark
                                           .data = data,
                                           .seq = m->seq};
     if (codec_out_ok(&hdr))
-        begin_flight(d, copy.seq);
+        note_letter_in_flight(d, copy.seq);
     enum consumer_verdict v =
         codec_out_ok(&hdr) ? c->sink->dead_letter(c->ctx, &copy) : CONSUMER_BACKPRESSURE;
     free(hdr.ptr);

@@ -25,24 +25,24 @@ struct stream_epoch {
     uint64_t term;  /* 0: the slot is free */
     uint64_t index; /* All log entries of earlier terms precede this index. */
     uint64_t last;  /* no message of an earlier term follows this sequence */
-    /* Its leader has run since the epoch before, so no rollback lies between the two. */
+    /* The leader has not restarted since the previous epoch, so no rollback lies between the two. */
     bool continues;
 };
 
 struct stream_epochs {
     int64_t group;        /* an even hash of the group's name, because each Raft group has its own terms */
     uint64_t log_term;    /* The term of the last entry in this replica's log. */
-    uint64_t opened_term; /* That term when the replica opened. */
+    uint64_t opened_term; /* The stream's term when this replica opened. */
     uint64_t newest;      /* the highest term in `slots` */
     struct stream_epoch slots[EPOCHS_KEPT];
 };
 
 /* Returns the first epoch after that term, or NULL. */
 const struct stream_epoch *epochs_after(const struct stream_epochs *, uint64_t term);
-/* Returns the epoch at which a history with that term has left this one at the latest, or NULL. That is the
- * one after it, unless the term lies in a leap without a rollback. It is then from a restart that early
- * clocks have not reached again. */
-const struct stream_epoch *epochs_branch_of(const struct stream_epochs *, uint64_t term);
+/* Returns the latest epoch at which a history that ends in `term` can have diverged from this one, or NULL.
+ * That is the epoch after `term`, unless `term` lies in a jump of the terms without a rollback. Such a term
+ * is from a restart that early clocks have not reached again. */
+const struct stream_epoch *epochs_divergence_of(const struct stream_epochs *, uint64_t term);
 /* Returns the last sequence about which the consumer's state is known to be right, or UINT64_MAX for all. */
 uint64_t epochs_trusted_through(const struct stream_epochs *, const struct consumer_config *,
                                 const struct consumer_state *);

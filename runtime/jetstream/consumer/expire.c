@@ -6,7 +6,7 @@
 
 #define DYING_MAX 8192 /* Expiry waits while this many dead letters are not stored yet. */
 #define RETRY     (100 * MS)
-#define LETTER_NS (MS / 4) /* The time that the margin allows for each dead letter of a backlog. */
+#define LETTER_NS (MS / 4) /* The time that is reserved before max_age for each dead letter of a backlog. */
 
 static int64_t least(int64_t a, int64_t b)
 {
@@ -15,14 +15,14 @@ static int64_t least(int64_t a, int64_t b)
 
 /* Returns the last age at which a dead letter can be made before max_age removes the message, or 0. A work
  * queue or an interest stream waits for the dead letter (stream/jobs.h). */
-static int64_t last_call(const struct consumer *c)
+static int64_t last_expiry_age(const struct consumer *c)
 {
     int64_t age = span(c->stream->config->max_age);
     return stream_spares_jobs(c->stream->config) ? age : age - least(age / 10 + NS_PER_SECOND, age / 4);
 }
 
-/* Where max_age does not wait, the margin also lets a worker finish a message that it has just got, and lets
- * the consumer work off its backlog. */
+/* Returns the age at which an undelivered message becomes a dead letter. If max_age does not wait for that, a
+ * margin lets a worker finish a message that it has just got, and lets the consumer work off its backlog. */
 int64_t expire_after(const struct consumer *c)
 {
     const struct stream_config *s = c->stream->config;
@@ -36,7 +36,8 @@ int64_t expire_after(const struct consumer *c)
         return given > 0 ? least(given, age) : age;
     int64_t backlog =
         num_pending(c) < (uint64_t)(age / LETTER_NS) ? (int64_t)num_pending(c) * LETTER_NS : age;
-    int64_t latest = last_call(c) - backlog - (given > 0 ? 0 : least(span(c->config.ack_wait), age / 10));
+    int64_t latest =
+        last_expiry_age(c) - backlog - (given > 0 ? 0 : least(span(c->config.ack_wait), age / 10));
     latest = latest > age - age / 2 ? latest : age - age / 2;
     return given > 0 ? least(given, latest) : latest;
 }
@@ -90,7 +91,7 @@ static int64_t expire_redeliveries(struct consumer *c, int64_t now, unsigned bud
 
 /* Makes dead letters of the messages that are with a worker or delayed when max_age is about to remove them,
  * and returns when to look again. A late ack still counts. A redriven message has its dead letter already. */
-static int64_t expire_delivered(struct consumer *c, int64_t now, unsigned budget)
+static int64_t dead_letter_expiring_deliveries(struct consumer *c, int64_t now, unsigned budget)
 {
     const struct seqmap_entry *e;
     if (c->stream->config->max_age <= 0 || stream_spares_jobs(c->stream->config))
@@ -103,7 +104,7 @@ static int64_t expire_delivered(struct consumer *c, int64_t now, unsigned budget
         enum store_rc rc = load_pending(c, seq, &m, now);
         if (rc != STORE_OK && rc != STORE_NOT_FOUND)
             return now + RETRY;
-        int64_t due = rc == STORE_OK ? monotonic_of(c->stream, wrap_add(m.ts, last_call(c))) : 0;
+        int64_t due = rc == STORE_OK ? monotonic_of(c->stream, wrap_add(m.ts, last_expiry_age(c))) : 0;
         if (due > now)
             return due;
         if (rc == STORE_OK && awaits_ack(c, seq) != NULL && remark_on(c, REMARK_KEPT, seq).a == 0)
@@ -116,7 +117,7 @@ static int64_t expire_delivered(struct consumer *c, int64_t now, unsigned budget
 void expire_undelivered(struct consumer *c, int64_t now, unsigned budget)
 {
     int64_t next = now + RETRY, again = expire_redeliveries(c, now, budget);
-    again = least(again, expire_delivered(c, now, budget));
+    again = least(again, dead_letter_expiring_deliveries(c, now, budget));
     if (c->lasts.loading || order_building(c) || !count_new(c))
         budget = 0;
     for (; budget > 0 && dead_letters_count(c) < DYING_MAX; budget--) {

@@ -73,7 +73,7 @@ static uint64_t shown_ack_pending(const struct consumer_state *s)
     return unacked > gone ? unacked - gone : 0;
 }
 
-static struct consumer_figures figures_of(const struct consumer *c, bool monitors)
+static struct consumer_figures consumer_figures_of(const struct consumer *c, bool monitors)
 {
     const struct consumer_state *s = state_of(c);
     return (struct consumer_figures){.delivered = monitors && c->sink->decided != NULL ? passed_position(s)
@@ -120,14 +120,14 @@ static void bring_up_to_date(struct consumer *c, int64_t now)
 struct consumer_figures consumer_monitor_figures(struct consumer *c, int64_t now)
 {
     bring_up_to_date(c, now);
-    struct consumer_figures f = figures_of(c, true);
+    struct consumer_figures f = consumer_figures_of(c, true);
     f.is_unread = awaits_reset(c) || is_unread(c, now);
     f.missed = consumer_missed(c);
     f.oldest_waiting = consumer_oldest_waiting(c);
     return f;
 }
 
-static void put_features(struct codec_json_writer *w, struct consumer *c, bool monitors)
+static void put_order_and_dead_letter_info(struct codec_json_writer *w, struct consumer *c, bool monitors)
 {
     if (is_ordered(c))
         order_write(w, c, !monitors);
@@ -137,7 +137,7 @@ static void put_features(struct codec_json_writer *w, struct consumer *c, bool m
 
 void consumer_monitor_features_write(struct codec_json_writer *w, struct consumer *c)
 {
-    put_features(w, c, true);
+    put_order_and_dead_letter_info(w, c, true);
 }
 
 /* Writes the fields of put_progress as they were before the first delivery. */
@@ -165,7 +165,7 @@ static void write_info_fields(struct codec_json_writer *w, struct consumer *c, s
     if (begins)
         put_beginning(w, c);
     else
-        put_progress(w, figures_of(c, monitors));
+        put_progress(w, consumer_figures_of(c, monitors));
     put_cluster(w, cluster);
     if (c->bound)
         codec_json_put_bool(w, "push_bound", true);
@@ -176,14 +176,14 @@ static void write_info_fields(struct codec_json_writer *w, struct consumer *c, s
     js_time_put(w, "ts", wall_of(c, now));
     if (c->config.priority_groups.count > 0)
         put_group(w, c);
-    put_features(w, c, monitors);
+    put_order_and_dead_letter_info(w, c, monitors);
     warnings_write(w, c);
 }
 
 void consumer_info_write(struct codec_json_writer *w, struct consumer *c, slice cluster, int64_t now)
 {
     write_info_fields(w, c, cluster, now, true, false, false);
-    if (c->config.sourcing && c->flow.replies > 0) /* source/rival.c reads this field. */
+    if (c->config.sourcing && c->flow.replies > 0) /* Only source/rival.c reads this field. */
         codec_json_put_uint(w, "midge_replies", c->flow.replies);
     push_check_reader(c, now);
     c->is_new = false;

@@ -23,8 +23,8 @@ struct replacement {
     enum store_rc rc;
 };
 
-/* Lists the real last message of the subject in place of a redriven one. The consumer keeps its own, too. */
-static bool replace_copy(void *ctx, uint64_t seq, slice consumer, slice subject)
+/* Lists the subject's real last message in place of a redriven one, or beside one for this consumer. */
+static bool replace_redriven_last(void *ctx, uint64_t seq, slice consumer, slice subject)
 {
     struct replacement *r = ctx;
     struct store_lasts *list = &r->c->lasts.list;
@@ -53,7 +53,8 @@ static enum store_rc load_step(struct consumer *c)
     struct replacement copies = {c, STORE_OK};
     l->is_listed = rc == STORE_OK;
     if (l->is_listed && c->stream->each_copy != NULL &&
-        !c->stream->each_copy(c->stream->owner, l->list.from, l->list.through, replace_copy, &copies))
+        !c->stream->each_copy(c->stream->owner, l->list.from, l->list.through, replace_redriven_last,
+                              &copies))
         rc = copies.rc;
     for (const struct seqmap_entry *e = seqmap_after(remarked(c, REMARK_NOT_LAST), 0);
          rc == STORE_OK && e != NULL; e = seqmap_after(remarked(c, REMARK_NOT_LAST), e->key))

@@ -38,8 +38,8 @@ static bool is_replaced_value(const struct consumer *c)
            on.msgs >= (uint64_t)s->max_msgs_per_subject;
 }
 
-/* Counts the messages. They are `lost` unless a worker may still finish them. Returns the level of their log
- * line, or 0 if there is none. */
+/* Adds the messages to the count of missed ones. `are_lost` is false if a worker may still finish them.
+ * Returns the level at which to log them, or 0 for no line. */
 static int count(struct consumer *c, uint64_t messages, bool are_lost, int64_t now)
 {
     struct missed *m = &c->missed;
@@ -66,14 +66,14 @@ static bool is_in_first_attempt(const struct consumer *c, uint64_t seq)
 static bool is_unfinished(const struct consumer *c, uint64_t seq)
 {
     const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
-    if (e != NULL) /* A held or redriven message has its dead letter, and one that is gone was counted. */
+    if (e != NULL) /* A held or redriven message has a dead letter, and a removed one was counted. */
         return !consumer_is_held(e->b) && remark_on(c, REMARK_REDRIVEN, seq).a == 0 &&
                remark_on(c, REMARK_GONE, seq).a == 0;
     return (seq >= c->next && seq > state_of(c)->lasts_through) ||
            (keeps_interest(c) && redeliveries_of(c, seq) > 0);
 }
 
-/* The report of a removal can follow the rollback that has undone it. */
+/* Returns whether the removal counts as a missed message. A rollback may have undone it already. */
 static bool is_missed(const struct consumer *c, uint64_t seq)
 {
     slice subject;
@@ -86,7 +86,7 @@ bool missed_includes(const struct consumer *c, uint64_t seq)
     return c->stream->evicted && is_missed(c, seq) && !is_replaced_value(c);
 }
 
-void missed_take_back(struct consumer *c, uint64_t messages)
+void missed_subtract_restored(struct consumer *c, uint64_t messages)
 {
     struct missed *m = &c->missed;
     const uint64_t first = store_trusted_first(c->stream->store);
@@ -116,7 +116,7 @@ void missed_note_removal(struct consumer *c, uint64_t seq, int64_t now)
 
 /* The subjects of the removed messages are unknown. So the consumer counts no more than its backlog, which
  * without filters includes the messages that it has not counted yet. */
-void missed_note_overtaking(struct consumer *c, int64_t now)
+void missed_note_removed_front(struct consumer *c, int64_t now)
 {
     if (!counts_removals(c))
         return;
@@ -135,7 +135,7 @@ void missed_note_overtaking(struct consumer *c, int64_t now)
     c->missed.through = first - 1;
     const uint64_t before = c->missed.count;
     int level = count(c, messages, true, now);
-    if (c->stream->evicted) /* What a new leader finds missing is durable. */
+    if (c->stream->evicted) /* Removals that a new leader finds are durable, and need no undo. */
         undo_note_missed(c, c->missed.count - before);
     if (level > 0)
         consumer_log(c, level,
@@ -146,14 +146,14 @@ void missed_note_overtaking(struct consumer *c, int64_t now)
 /* Under interest or work queue retention, missing messages can also result from the last acks before a crash.
  * So the consumer must have delivered nothing for max_age, and it raises a problem only if the stream has got
  * no message for that long either. */
-void missed_note_resumption(struct consumer *c, int64_t now)
+void missed_note_leader_change(struct consumer *c, int64_t now)
 {
     const struct consumer_state *s = state_of(c);
     struct store_state st;
     const int64_t max_age = c->stream->config->max_age, expired = wall_of(c, now) - span(max_age);
     if (max_age <= 0 || (keeps_interest(c) && (s->delivered_at > expired || c->created > expired)))
         return;
-    missed_note_overtaking(c, now);
+    missed_note_removed_front(c, now);
     store_state(c->stream->store, &st);
     if (keeps_interest(c) && st.last_ts > expired)
         c->missed.lost_at = 0;

@@ -9,12 +9,12 @@
 
 struct consumer;
 
-/* Returns true if the count includes the removal that the stream is reporting. The consumer must not have
- * forgotten the message yet. */
+/* Returns true if the count of missed messages includes the removal that the stream is reporting. The
+ * consumer must not have forgotten the message yet. */
 bool missed_includes(const struct consumer *, uint64_t seq);
 /* Lowers the count by the messages that a rollback has restored. */
-void missed_take_back(struct consumer *, uint64_t messages);
-/* Notes that the count has risen by that many undelivered messages. */
+void missed_subtract_restored(struct consumer *, uint64_t messages);
+/* Records that the count of missed messages has risen by this number, in case of a rollback. */
 void undo_note_missed(struct consumer *, uint64_t messages);
 
 #endif

@@ -17,7 +17,7 @@
 
 #define FREED_SLOTS 256
 #define SAVE_POLL   (MS / 2)
-/* A remark holds a key and its seed. The seed is short, because each delivery logs it. */
+/* A REMARK_KEY holds a key's hash and its seed. The seed is short, because each delivery logs it. */
 #define KEY_MASK  STORE_SEQUENCE_MAX
 #define SEED_MASK INT32_MAX
 
@@ -29,8 +29,7 @@ struct order {
     bool stalled; /* the store cannot give the next pending message for now */
     /* The next message would have to be parked, but midge.look_ahead messages are parked already. */
     bool full;
-    /* By key, modulo their number: the state's count of changes when a message last stopped holding the key.
-     */
+    /* For each key, modulo FREED_SLOTS: the state's count of changes when a message last released the key. */
     uint64_t freed_at[FREED_SLOTS];
 };
 
@@ -138,7 +137,7 @@ static void drop(struct consumer *c, uint64_t seq, int64_t now)
 
 static void record_key(struct consumer *c, uint64_t seq, uint64_t key, int64_t now)
 {
-    if (c->settings.order_by != ORDER_BY_NOTHING) /* `remark` logs a failure. */
+    if (c->settings.order_by != ORDER_BY_NOTHING) /* remark() logs a failure. */
         (void)remark(c, (struct remark){REMARK_KEY, seq, .a = key + 1, .b = (int64_t)c->order->seed}, now);
 }
 
@@ -176,7 +175,7 @@ static enum found build(struct consumer *c, int64_t now)
         return FOUND_WAIT;
     }
     if (rc == STORE_NOT_FOUND && is_delivered && remark_on(c, REMARK_GONE, seq).a != 0)
-        return FOUND_GONE; /* The next step adds its recorded key. */
+        return FOUND_GONE; /* The next step adds the removed message's recorded key. */
     o->read_through = seq;
     if (rc == STORE_NOT_FOUND)
         return FOUND_GONE;
@@ -287,7 +286,7 @@ static enum found read_next_or_park(struct consumer *c, struct candidate *m, int
     return c->order->full ? FOUND_FULL : park(c, m, now);
 }
 
-static enum found find_free(struct consumer *c, struct candidate *m, int64_t now)
+static enum found find_message_with_free_key(struct consumer *c, struct candidate *m, int64_t now)
 {
     enum found found = build(c, now);
     if (found != FOUND)
@@ -309,7 +308,7 @@ static enum found find_free(struct consumer *c, struct candidate *m, int64_t now
  * message while a worker has this one. A replicated consumer holds its deliveries for its log instead. */
 enum found order_find(struct consumer *c, struct candidate *m, int64_t now)
 {
-    enum found found = find_free(c, m, now);
+    enum found found = find_message_with_free_key(c, m, now);
     if (found != FOUND ||
         c->order->freed_at[m->key % FREED_SLOTS] <= consumer_store_progress(c->store).durable)
         return found;

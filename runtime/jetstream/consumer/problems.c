@@ -57,7 +57,8 @@ void check_readers(struct consumer *c, int64_t now)
     end_calm(c);
 }
 
-/* A message that the store would have to read first has not been written or read lately. */
+/* Returns whether the next message is older than `time`. One that is not in the store's cache counts as old,
+ * because it has not been written or read lately. */
 static bool is_next_older(const struct consumer *c, int64_t time)
 {
     struct store_msg next;
@@ -155,7 +156,8 @@ static void find_exhausted(const struct consumer *c, struct finding about, const
                        e != NULL ? "at least " : "", count, first);
 }
 
-static void find_withheld(const struct consumer *c, struct finding about, const struct finding_sink *sink)
+static void report_withheld_message(const struct consumer *c, struct finding about,
+                                    const struct finding_sink *sink)
 {
     const char *entry = c->workers.deny_entry;
     about.stamp = c->workers.withheld;
@@ -165,9 +167,9 @@ static void find_withheld(const struct consumer *c, struct finding about, const 
                        entry != NULL ? entry : "");
 }
 
-/* A stream with limits retention removes messages by design, so there only a consumer in use counts. */
-static void find_missed(const struct consumer *c, int64_t now, struct finding about,
-                        const struct finding_sink *sink)
+/* Limits retention removes messages by design, so there only a consumer in use reports missed messages. */
+static void report_missed_messages(const struct consumer *c, int64_t now, struct finding about,
+                                   const struct finding_sink *sink)
 {
     const int64_t lasts = problem_table[PROBLEM_MESSAGES_MISSED].lasts * NS_PER_SECOND;
     const bool is_in_use = c->waiting.count > 0 || c->bound || c->last_delivery > wall_of(c, now) - lasts;
@@ -206,8 +208,8 @@ void consumer_find_problems(const struct consumer *c, int64_t now, struct findin
         problem_report(sink, PROBLEM_KEY_STOPPED, about, "dead letters that hold a key: %llu",
                        (unsigned long long)state_of(c)->held);
     find_exhausted(c, about, sink);
-    find_withheld(c, about, sink);
-    find_missed(c, now, about, sink);
+    report_withheld_message(c, about, sink);
+    report_missed_messages(c, now, about, sink);
     /* The consumer of a mirror or source gets its own text, because the operator has not created it. A pause
      * counts too, because it stops that mirror or source without an error. */
     if (c->config.sourcing && (is_unread(c, now) || (consumer_paused(c, now) && has_backlog(c))))

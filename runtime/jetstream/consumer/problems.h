@@ -8,8 +8,8 @@
 
 struct consumer;
 
-/* Continues the problems of the previous leader. This replica has followed the log since the monotonic time
- * `followed`. */
+/* Takes over the problems that the previous leader would report. This replica has followed the log since the
+ * monotonic time `followed`. */
 void consumer_inherit_problems(struct consumer *, int64_t followed, int64_t now);
 /* Reports its findings under the names in `about`. It changes nothing, and its cost does not depend on the
  * number of messages. */
@@ -17,8 +17,8 @@ void consumer_find_problems(const struct consumer *, int64_t now, struct finding
                             const struct finding_sink *);
 /* Returns true if the consumer is *calm*: it has no problem, and time alone cannot give it one. */
 bool consumer_is_calm(const struct consumer *);
-/* Sets *is_calm to that result. The consumer clears the flag at any change that may end its calm, so the flag
- * must outlive it. */
+/* Sets *is_calm to consumer_is_calm. The consumer clears the flag at any change that may cause a problem, so
+ * the flag must outlive it. */
 void consumer_check_calm(struct consumer *, bool *is_calm);
 /* Returns how often an unacknowledged message was delivered. A finding of PROBLEM_MESSAGE_STUCK has the
  * sequence of its message as its stamp. */

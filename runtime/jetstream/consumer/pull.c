@@ -137,7 +137,7 @@ static bool admit_no_wait(struct consumer *c, const struct consumer_request *r, 
 #define HEARTBEAT_MIN (NS_PER_SECOND / 1000)
 
 /* Appends the deny entries in a pull's headers, each with a space. */
-static void put_denied(slice hdr, struct codec_out *out)
+static void put_deny_entries(slice hdr, struct codec_out *out)
 {
     for (slice value;
          hdr.len > 0 && codec_headers_get_unchecked(hdr, SLICE_LIT(UNFINISHED_DENIED_HEADER), &value);) {
@@ -150,10 +150,10 @@ static void put_denied(slice hdr, struct codec_out *out)
 static struct request *make_request(const struct codec_pull *p, const struct consumer_request *asked,
                                     int64_t now)
 {
-    enum { DENIED_MAX = 2048 }; /* bytes; servers send fewer */
+    enum { DENIED_MAX = 2048 }; /* bytes of deny entries; servers send fewer */
     uint8_t room[DENIED_MAX];
     struct codec_out out = codec_out_on(room, sizeof room);
-    put_denied(asked->hdr, &out);
+    put_deny_entries(asked->hdr, &out);
     const slice reply = asked->reply, denied = codec_out_ok(&out) ? codec_out_slice(&out) : SLICE_LIT("> ");
     struct request *r = must_calloc(1, sizeof *r + reply.len + p->group.len + denied.len);
     r->denied =
@@ -198,7 +198,7 @@ void consumer_replica_checked(struct consumer *c, int64_t ticket)
     make_ready(c);
 }
 
-/* A consumer's first pulls are always taken, so that workers can drain a full server. */
+/* A consumer's first pulls are accepted even without memory, so that workers can drain a full server. */
 static bool has_memory(const struct consumer *c, slice reply)
 {
     enum { FEW_REQUESTS = 8, REQUEST_BYTES = 512 };
@@ -268,7 +268,7 @@ static void cancel(struct consumer *c, slice target, int64_t now)
     used(c, now);
 }
 
-static bool requests_list(slice hdr)
+static bool requests_unfinished_list(slice hdr)
 {
     slice level;
     return codec_headers_get_unchecked(hdr, SLICE_LIT(UNFINISHED_LEVEL_HEADER), &level) &&
@@ -282,7 +282,7 @@ void consumer_pull(struct consumer *c, const struct consumer_request *r, int64_t
         cancel(c, slice_from(r->data, sizeof PULL_CANCEL - 1), now);
     else if (r->reply.len == 0)
         cancel(c, pull_cancel_target(r->data), now);
-    else if (r->hdr.len > 0 && requests_list(r->hdr))
+    else if (r->hdr.len > 0 && requests_unfinished_list(r->hdr))
         unfinished_list(c, r, now);
     else if (!is_push(c) && r->hdr.len > 0 && level_is_too_high(r->hdr))
         (void)refuse(c, r->reply, "412 Required Api Level");

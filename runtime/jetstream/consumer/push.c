@@ -79,7 +79,7 @@ void consumer_continue_heartbeats(struct consumer *c, int64_t now)
 }
 
 /* Returns true if the consumer feeds a mirror, and has sent it every message of the stream. */
-static bool has_served_mirror(const struct consumer *c, struct store_state *st)
+static bool mirror_has_all_messages(const struct consumer *c, struct store_state *st)
 {
     if (!c->config.sourcing || js_metadata_get(&c->config.metadata, "_nats.mirror.stream").len == 0)
         return false;
@@ -93,7 +93,7 @@ void send_heartbeat(struct consumer *c, slice to)
     char contents[128] = "";
     struct store_state st;
     int64_t per_subject = c->stream->config->max_msgs_per_subject;
-    if (has_served_mirror(c, &st))
+    if (mirror_has_all_messages(c, &st))
         snprintf(contents, sizeof contents,
                  CONTENTS_HEADER ": %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRId64 "\r\n",
                  st.msgs > 0 ? st.first : st.last + 1, st.msgs, st.num_subjects,
@@ -117,11 +117,11 @@ static bool withholds_heartbeat(const struct consumer *c)
            c->config.ack_policy != CONSUMER_ACK_FLOW_CONTROL;
 }
 
-void push_report(struct consumer *c, int64_t now)
+void push_heartbeat_to_mirror(struct consumer *c, int64_t now)
 {
     struct store_state st;
     if (!c->config.sourcing || c->config.idle_heartbeat <= 0 || now < c->flow.report_at || c->flow.open ||
-        !has_served_mirror(c, &st))
+        !mirror_has_all_messages(c, &st))
         return;
     if (c->flow.report_at != 0)
         send_heartbeat(c, c->config.deliver_subject);
@@ -219,7 +219,7 @@ static void resize_window(struct consumer *c, int64_t own, int64_t took, unsigne
 }
 
 /* Returns the part of a round trip that is known to be a wait in a queue. */
-static int64_t known_wait(const struct flow *f, int64_t took)
+static int64_t known_queueing_delay(const struct flow *f, int64_t took)
 {
     return took - (f->fastest < LONGEST_PATH ? f->fastest : LONGEST_PATH);
 }
@@ -228,9 +228,9 @@ static void end_probe(struct consumer *c, int64_t now)
 {
     struct flow_probe *p = &c->flow.probe;
     int64_t own = now - p->asked_at - p->first_took, half = c->flow.window / 2;
-    /* A long path allows two doublings, because chances to grow are rare. */
-    bool is_far =
-        p->first_took > REMOTE_QUEUEING && known_wait(&c->flow, p->first_took) < REMOTE_QUEUEING / 2;
+    /* On a path with a long round trip the window may double twice, because it has few chances to grow. */
+    bool is_far = p->first_took > REMOTE_QUEUEING &&
+                  known_queueing_delay(&c->flow, p->first_took) < REMOTE_QUEUEING / 2;
     unsigned doublings = is_far ? 2 : 1;
     p->open = false;
     if (p->between > 0 && p->between < half) /* Usually half of the window follows a request. */
@@ -255,9 +255,9 @@ static void adapt_window(struct consumer *c, int64_t took, int64_t now)
         set_flow_window(c, f->window >= FLOW_WINDOW_MAX / 2 ? FLOW_WINDOW_MAX : f->window * 2);
         return;
     }
-    int64_t queued = known_wait(f, took);
-    /* Even the fastest reply may have waited behind other traffic. Only a probe tells such a queue from a
-     * long path. */
+    int64_t queued = known_queueing_delay(f, took);
+    /* Even the fastest reply may have waited behind other traffic. Only a probe tells such queueing from a
+     * long round trip. */
     f->queued = queued >= REMOTE_QUEUEING / 2 || took > REMOTE_QUEUEING;
     if (f->probe.open && f->probe.first_took == 0)
         f->probe.first_took = took;
@@ -320,8 +320,8 @@ void count_flow(struct consumer *c, size_t size, int64_t now)
     int64_t between = f->bytes - f->asked;
     if (f->queued && !f->probe.open && window_is_full(c) &&
         (between >= f->window / 4 || (int64_t)size > f->window)) {
-        /* The link works off its queue while a late probe has yet to leave, which would hide that much of
-         * this consumer's part. So the probe counts from the end of the first request's head start. */
+        /* A probe that leaves late would find the link's queue partly drained, and underestimate this
+         * consumer's part of it. So its time counts from HEAD_START after the first request at the latest. */
         int64_t from = now < f->asked_at + HEAD_START ? now : f->asked_at + HEAD_START;
         f->probe = (struct flow_probe){.asked_at = from, .between = between, .open = true};
         send_flow_request(c, f->probe.id);
@@ -457,7 +457,7 @@ uint64_t source_epoch(const struct consumer *c)
 }
 
 /* Returns true if a midge source has not attached since its durable consumer was opened, or since the
- * stream's last epoch. The source has to learn of the stream's new run before it copies from it
+ * stream's last epoch. The source has to learn of the origin's new server run before it copies from it
  * (stream/runs.h). */
 static bool has_unverified_source(const struct consumer *c)
 {

@@ -45,7 +45,7 @@ void redriven_finished(struct consumer *c, uint64_t seq, int64_t now)
 
 void redriven_removed(struct consumer *c, uint64_t seq, bool may_finish, int64_t now)
 {
-    /* A worker that never replies leaves the remark until the next redrive, so their number is bounded. */
+    /* Without a worker's reply a REMARK_KEPT stays until the next redrive, so their number is bounded. */
     if (!may_finish || remarked(c, REMARK_KEPT)->count > state_of(c)->pending.count + LATE_ACKS_MAX)
         (void)remark(c, (struct remark){.kind = REMARK_KEPT, .key = seq}, now);
     if (c->redriven != NULL)
@@ -69,7 +69,7 @@ uint64_t redriven_letter_of(const struct consumer *c, uint64_t seq)
     uint64_t kept = remark_on(c, REMARK_KEPT, seq).a;
     if (kept != 0 || spent->count == 0 || awaits_ack(c, seq) != NULL)
         return kept;
-    const struct seqmap_entry *e = seqmap_after(spent, 0); /* The client repeats its ack. */
+    const struct seqmap_entry *e = seqmap_after(spent, 0); /* An unconfirmed client repeats its ack. */
     while (e != NULL && e->a != seq)
         e = seqmap_after(spent, e->key);
     return e != NULL ? e->key : 0;
@@ -79,7 +79,7 @@ bool redriven_hold_confirmation(struct consumer *c, uint64_t letter, uint64_t se
 {
     if (remark_on(c, REMARK_SPENT, letter).a == 0)
         return false;
-    if (c->redrive == NULL) /* The client should not wait for the pause after a failure. */
+    if (c->redrive == NULL) /* A client waits for this deletion, so it skips the delay after a failure. */
         set_timer(c, TIMER_REDRIVE, CONSUMER_NOW);
     redriven_open(c);
     struct byte_buf *list = &c->redriven->unconfirmed;

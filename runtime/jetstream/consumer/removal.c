@@ -118,8 +118,8 @@ static enum store_rc check_message_exists(struct store *store, uint64_t seq, str
     return seq < deleted->first ? STORE_OK : store_subject_at(store, seq, &subject);
 }
 
-/* Ends the remarks of the removed messages that a rollback or a crash has brought back. */
-static void note_returned(struct consumer *c, int64_t now)
+/* Deletes the stored remarks about removed messages that a rollback or a crash has brought back. */
+static void note_restored_messages(struct consumer *c, int64_t now)
 {
     const struct seqmap_entry *e;
     struct store_range deleted = {0};
@@ -187,7 +187,7 @@ void consumer_removed(struct consumer *c, uint64_t seq, int64_t now)
     if (seq <= state_of(c)->lasts_through)
         lasts_note_removal(c, seq, now);
     else if (is_counted(c, seq))
-        count_one_less(c, seq);
+        count_decrement_ahead(c, seq);
     forget(c, seq, SLICE_LIT("Unacknowledged message was deleted"), now);
     if (c->order != NULL) /* the look-ahead may have stopped at this message */
         make_ready(c);
@@ -200,7 +200,7 @@ void check_floor(struct consumer *c, int64_t now)
     uint64_t first = c->unchecked_from;
     c->unchecked_from = UINT64_MAX;
     if (first != UINT64_MAX)
-        note_returned(c, now);
+        note_restored_messages(c, now);
     forget_missing(c, first, UINT64_MAX, SLICE_LIT("Message deleted by stream limits"), now);
 }
 
@@ -252,7 +252,7 @@ static bool subtract_listed(struct consumer *c, const struct purge_list *list)
         uint64_t seq = take_u64(&r);
         slice subject = take_bytes(&r, take_u32(&r));
         if (is_counted(c, seq) && consumer_matches(c, subject))
-            count_one_less(c, seq);
+            count_decrement_ahead(c, seq);
     }
     return true;
 }
@@ -299,7 +299,7 @@ void consumer_purged(struct consumer *c, slice filter, uint64_t first, uint64_t 
 void consumer_removed_unknown(struct consumer *c, int64_t now)
 {
     if (c->stream->evicted)
-        missed_note_overtaking(c, now);
+        missed_note_removed_front(c, now);
     forget_missing(c, 1, UINT64_MAX, SLICE_EMPTY, now);
     skip_removed(c, 0, false, now);
     count_restart(c);
@@ -309,7 +309,7 @@ void consumer_rewound(struct consumer *c, uint64_t last, int64_t now)
 {
     uint64_t delivered = consumer_store_state(c->store)->delivered.stream;
     undo_removals(c, now);
-    note_returned(c, now);
+    note_restored_messages(c, now);
     if (c->config.opt_start_seq > last) /* the consumer was meant to start past the stream's end */
         last = c->config.opt_start_seq - 1;
     if (remark_on(c, REMARK_RESET, REMARK_ONLY).a > last)

@@ -36,7 +36,7 @@ static enum sent record(struct consumer *c, const struct candidate *m, int64_t n
     const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, next_delivery(c), m->msg.seq, m->count,
                                      stamp_of(c, now)};
     bool kept = decide(c, &e, now);
-    if (c->sink->decided == NULL && remarked(c, REMARK_UNSENT)->count > 0) /* It had replicas before. */
+    if (c->sink->decided == NULL && remarked(c, REMARK_UNSENT)->count > 0) /* left from replication */
         (void)remark(c, (struct remark){.kind = REMARK_UNSENT, .key = m->msg.seq}, now);
     bool is_first = m->count == 1 && m->counted;
     if (is_first && !kept)
@@ -59,18 +59,18 @@ static enum sent record(struct consumer *c, const struct candidate *m, int64_t n
 
 /* Returns whether the stream would remove a message that was sent and then withheld: without explicit acks,
  * the delivery itself or a later ack finishes it. No deny entry applies to a mirror or source. */
-static bool would_lose_withheld(const struct consumer *c)
+static bool would_lose_withheld_message(const struct consumer *c)
 {
     return c->config.ack_policy != CONSUMER_ACK_EXPLICIT && keeps_interest(c) && !c->config.direct &&
            !c->config.sourcing;
 }
 
-/* Goes on after a message that no subscriber or waiting pull may get. With acks it becomes pending, so that
+/* Moves past a message that no subscriber or waiting pull may get. With acks it becomes pending, so that
  * another receiver can get it after the ack wait. */
 static enum sent pass_forbidden(struct consumer *c, const struct candidate *m, const struct request *r,
                                 int64_t now)
 {
-    if (would_lose_withheld(c)) { /* The consumer waits for a receiver that may get it. */
+    if (would_lose_withheld_message(c)) { /* The consumer waits for a receiver that may get it. */
         workers_withhold(c, &m->msg, r);
         (void)retry_later(c, now);
         return SENT_FULL;
@@ -85,7 +85,7 @@ static enum sent pass_forbidden(struct consumer *c, const struct candidate *m, c
     return sent == SENT ? SENT_ELSE : sent;
 }
 
-/* A worker's server drops a denied message unnoticed, so a push consumer surveys before each redelivery. */
+/* A worker's server drops a denied message unnoticed, so each push redelivery checks its receivers first. */
 static inline enum consumer_verdict deliver_to_sink(const struct consumer *c, const struct request *r,
                                                     slice reply, const struct store_msg *m, bool is_again)
 {
@@ -96,14 +96,14 @@ static inline enum consumer_verdict deliver_to_sink(const struct consumer *c, co
                                          .data = m->data,
                                          .seq = m->seq};
     const enum consumer_verdict v =
-        (would_lose_withheld(c) || (is_again && !c->config.sourcing)) && c->sink->survey != NULL
+        (would_lose_withheld_message(c) || (is_again && !c->config.sourcing)) && c->sink->survey != NULL
             ? c->sink->survey(c->ctx, &out, (uint64_t)c->bound_at)
             : CONSUMER_TAKEN;
     if (v != CONSUMER_TAKEN)
         return v;
     if (r == NULL || r->denied.len == 0 || r->is_checked || deny_entry_of(r, m->subject).len == 0)
         return c->sink->deliver(c->ctx, &out);
-    if (c->sink->survey != NULL) /* It only counts a message without `to` (unfinished.h). */
+    if (c->sink->survey != NULL) /* With an empty `to`, the sink only counts it as withheld. */
         (void)c->sink->survey(c->ctx, &(struct consumer_message){.subject = m->subject, .seq = m->seq}, 0);
     return CONSUMER_FORBIDDEN;
 }
@@ -206,7 +206,7 @@ static enum sent send_next(struct consumer *c, struct ack_text *text, int64_t no
     case FOUND:
         break;
     case FOUND_NONE:
-        push_report(c, now);
+        push_heartbeat_to_mirror(c, now);
         return SENT_NONE;
     case FOUND_FULL:
         return SENT_FULL;

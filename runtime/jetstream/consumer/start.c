@@ -82,17 +82,17 @@ void raise_start(struct consumer *c, uint64_t start, int64_t now)
     c->begun = state_of(c)->delivered;
 }
 
-static bool ends_search(void *, uint64_t, slice, slice)
+static bool stop_at_first_redriven(void *, uint64_t, slice, slice)
 {
     return false;
 }
 
 /* Moves the start of deliver policy `last` from a redriven message to the last match before it. */
-static enum store_rc pass_back_copies(struct consumer *c, uint64_t *start)
+static enum store_rc skip_redriven_backwards(struct consumer *c, uint64_t *start)
 {
     struct store_msg m;
     if (c->stream->each_copy == NULL ||
-        c->stream->each_copy(c->stream->owner, *start, *start, ends_search, NULL))
+        c->stream->each_copy(c->stream->owner, *start, *start, stop_at_first_redriven, NULL))
         return STORE_OK;
     enum store_rc rc = store_load(c->stream->store, *start, &m);
     if (rc == STORE_OK && (rc = dead_copy_pass_back(c->stream->store, filter_of(c), &m)) == STORE_OK)
@@ -104,7 +104,7 @@ static enum store_rc start_at_last(struct consumer *c, const struct store_state 
 {
     *start = st->last;
     enum store_rc rc = has_filter(c) ? adjust_start_to_filters(c, st, true, start) : STORE_OK;
-    if (rc == STORE_OK && !c->seeking && (rc = pass_back_copies(c, start)) == STORE_AGAIN) {
+    if (rc == STORE_OK && !c->seeking && (rc = skip_redriven_backwards(c, start)) == STORE_AGAIN) {
         c->seeking = true; /* seek_start continues when the block has been read. */
         *start = st->first;
         return STORE_OK;
@@ -120,7 +120,7 @@ static enum store_rc seek_last(struct consumer *c, uint64_t *start)
     if (rc == STORE_OK && *start > 1 &&
         (rc = store_prev(c->stream->store, filter_of(c), *start - 1, &m, NULL)) == STORE_OK)
         *start = m.seq;
-    return rc == STORE_OK ? pass_back_copies(c, start) : rc == STORE_EOF ? STORE_OK : rc;
+    return rc == STORE_OK ? skip_redriven_backwards(c, start) : rc == STORE_EOF ? STORE_OK : rc;
 }
 
 bool seek_start(struct consumer *c, int64_t now)
@@ -220,7 +220,7 @@ enum store_rc choose_start(struct consumer *c, int64_t now)
                                      .count = c->lasts.loading || c->lasts.left > 0 ? st.last : 0};
     rc = consumer_apply(c->store, &e, wall_of(c, now));
     /* The stream's term is recorded now, because a replica that is about to be rolled back may close before
-     * the consumer's first run (epochs.h). */
+     * the consumer's first turn (epochs.h). */
     const struct stream_epochs *epochs = &c->stream->epochs;
     if (rc != STORE_OK || epochs->group == 0 || epochs->log_term == 0 || c->config.direct)
         return rc;

@@ -23,7 +23,7 @@ static __attribute__((noinline)) void begin_ack_text(const struct consumer *c, s
     text->names = s.len;
 }
 
-/* Gives the last number a leading zero (account/grants.h). */
+/* Gives the ack subject's last number a leading zero, so that servers check it (account/grants.h). */
 static __attribute__((noinline)) slice mark_granted(struct ack_text *text, size_t len)
 {
     size_t at = len;

@@ -17,7 +17,7 @@ struct undo_record {
     struct consumer_tracked message;
     size_t size; /* with the message's remarks, which follow */
     bool is_acknowledged;
-    bool is_missed; /* The count of missed messages includes it. */
+    bool is_missed; /* The consumer has counted this removal as a missed message. */
 };
 
 static struct undo_record record_at(const struct consumer *c, size_t offset)
@@ -106,7 +106,7 @@ void undo_note_missed(struct consumer *c, uint64_t messages)
 
 /* Returns how many undelivered messages that count as missed a rollback has restored. A record can also cover
  * durable removals, so the result is at most the number of messages that the stream has got back. */
-static uint64_t missed_and_restored(const struct consumer *c)
+static uint64_t count_missed_and_restored(const struct consumer *c)
 {
     const uint64_t removed = removed_count(c);
     uint64_t restored = 0;
@@ -144,9 +144,9 @@ void undo_note_start(struct consumer *c, uint64_t at, bool resumes)
     c->undo_start.next = at;
 }
 
-/* A mirror or source never goes back, so it must not learn of a gap before that is durable. Only the removals
- * that a request has made can be undone without the messages that follow them. */
-bool undo_holds_copy(struct consumer *c, uint64_t seq, int64_t now)
+/* A mirror or source never goes back, so it must not learn of a gap before the removal is durable. Only a
+ * client's delete or purge can be undone without the messages that follow it. */
+bool undo_must_delay_source(struct consumer *c, uint64_t seq, int64_t now)
 {
     const struct consumer_config *k = &c->config;
     struct store_progress p;
@@ -262,7 +262,7 @@ static void restore_remarks(struct consumer *c, size_t at, int64_t now)
 void undo_removals(struct consumer *c, int64_t now)
 {
     bool complete = !c->undo.failed && !c->undo_positions.failed, any = false;
-    uint64_t not_missed = missed_and_restored(c);
+    uint64_t not_missed = count_missed_and_restored(c);
     for (size_t at = 0; at < c->undo.len; at += record_at(c, at).size) {
         const struct consumer_tracked m = record_at(c, at).message;
         if (is_gone(c, m.sseq))
@@ -278,10 +278,10 @@ void undo_removals(struct consumer *c, int64_t now)
         any = true;
     }
     buf_free(&c->undo);
-    missed_take_back(c, not_missed);
+    missed_subtract_restored(c, not_missed);
     uint64_t start = corrected_start(c);
     undo_position(c, start);
-    if (c->begun.stream > state_of(c)->delivered.stream) /* The reply to the creation may still be due. */
+    if (c->begun.stream > state_of(c)->delivered.stream) /* The creation may still await its reply. */
         c->begun = state_of(c)->delivered;
     if (c->config.deliver_policy == DELIVER_LAST && state_of(c)->delivered.consumer == 0)
         raise_start(c, start, now); /* The rollback may have restored a later matching message. */

@@ -32,7 +32,7 @@ enum { /* bytes */
        UNFINISHED_WORKER_MAX = 21 + UNFINISHED_SERVER_MAX
 };
 
-/* Returns the value of that header, which points into `room`. The consumer's own server needs no `id`. */
+/* Returns the value of UNFINISHED_WORKER_HEADER, in `room`. `id` is empty for a local worker. */
 static inline slice unfinished_worker_text(char room[UNFINISHED_WORKER_MAX], uint64_t cid, slice server,
                                            slice id)
 {

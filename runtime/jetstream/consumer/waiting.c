@@ -164,8 +164,8 @@ static int64_t check_absent(struct consumer *c, int64_t now)
 
 void waiting_refuse(struct consumer *c, struct request *r, const char *status)
 {
-    /* An error status would also end the pulls of workers that share the consumer with less restricted ones.
-     */
+    /* A withheld message only adds a header to the usual status. An error status would also end the pulls of
+     * less restricted workers that share the consumer. */
     const bool tells =
         r->denied.len > 0 && c->workers.deny_entry != NULL && is_withheld(c, c->workers.withheld);
     answer(c, r->reply,

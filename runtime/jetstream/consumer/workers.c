@@ -12,7 +12,7 @@
 #include <midge/headers.h>
 #include <midge/subject.h>
 
-enum { SERVER_SHIFT = 56, SERVERS_MAX = 255, RUNS_MIN = 16, OTHERS_SPARE = 256, EXAMINED_MAX = 16384 };
+enum { SERVER_SHIFT = 56, SERVERS_MAX = 255, RANGES_MIN = 16, OTHERS_SPARE = 256, EXAMINED_MAX = 16384 };
 #define CID_MASK ((UINT64_C(1) << SERVER_SHIFT) - 1)
 
 static uint64_t worker_of(struct workers *w, slice server, uint64_t cid)
@@ -36,7 +36,7 @@ uint64_t worker_of_request(struct consumer *c, const struct consumer_request *r)
     slice value;
     uint64_t cid = 0;
     size_t at = 0;
-    /* The connections of an importing account are not this account's to see. */
+    /* A worker in an importing account is not recorded, because this account may not see its connection. */
     if (c->config.ack_policy == CONSUMER_ACK_NONE || slice_starts(r->reply, SLICE_LIT("_R_.")))
         return 0;
     if (r->cid != 0)
@@ -48,34 +48,34 @@ uint64_t worker_of_request(struct consumer *c, const struct consumer_request *r)
     return worker_of(&c->workers, slice_from(value, at + 1), cid);
 }
 
-/* Drops the runs without a pending message, except the last. */
-static void drop_finished_runs(struct workers *w, const struct seqmap *pending)
+/* Drops the ranges without a pending message, except the last. */
+static void drop_finished_ranges(struct workers *w, const struct seqmap *pending)
 {
     const struct seqmap_entry *e = seqmap_after(pending, 0);
     size_t kept = 0;
     for (size_t i = 0; i < w->count; i++) {
-        if (e != NULL && e->key < w->runs[i].first)
-            e = seqmap_after(pending, w->runs[i].first - 1);
-        if (i + 1 == w->count || (e != NULL && e->key < w->runs[i + 1].first))
-            w->runs[kept++] = w->runs[i];
+        if (e != NULL && e->key < w->ranges[i].first)
+            e = seqmap_after(pending, w->ranges[i].first - 1);
+        if (i + 1 == w->count || (e != NULL && e->key < w->ranges[i + 1].first))
+            w->ranges[kept++] = w->ranges[i];
     }
     w->count = kept;
 }
 
-static void add_run(struct consumer *c, struct worker_run run)
+static void add_range(struct consumer *c, struct worker_range range)
 {
     struct workers *w = &c->workers;
     if (w->count == w->cap) {
-        drop_finished_runs(w, &state_of(c)->pending);
-        if (!ARRAY_RESERVE(w->runs, w->cap, 2 * w->count + 1, RUNS_MIN)) {
+        drop_finished_ranges(w, &state_of(c)->pending);
+        if (!ARRAY_RESERVE(w->ranges, w->cap, 2 * w->count + 1, RANGES_MIN)) {
             workers_reset(c);
             return;
         }
     }
-    w->runs[w->count++] = w->last = run;
+    w->ranges[w->count++] = w->last = range;
 }
 
-static void drop_finished_others(struct workers *w, const struct seqmap *pending)
+static void drop_finished_redeliveries(struct workers *w, const struct seqmap *pending)
 {
     const struct seqmap_entry *e;
     for (uint64_t seq = 0; (e = seqmap_after(&w->others, seq)) != NULL;) {
@@ -89,11 +89,11 @@ void workers_add(struct consumer *c, uint64_t seq, bool is_in_order, uint64_t wo
 {
     struct workers *w = &c->workers;
     if (is_in_order && seq > w->last.first) {
-        add_run(c, (struct worker_run){seq, worker});
+        add_range(c, (struct worker_range){seq, worker});
         return;
     }
     if (w->others.count > 2 * state_of(c)->pending.count + OTHERS_SPARE)
-        drop_finished_others(w, &state_of(c)->pending);
+        drop_finished_redeliveries(w, &state_of(c)->pending);
     struct seqmap_entry *e = seqmap_put(&w->others, seq);
     e->a = worker;
     e->b = 0;
@@ -150,12 +150,12 @@ static uint64_t find_worker(const struct consumer *c, uint64_t seq)
         return e != NULL ? e->a : 0;
     while (low < high) {
         size_t mid = (low + high) / 2;
-        if (w->runs[mid].first <= seq)
+        if (w->ranges[mid].first <= seq)
             low = mid + 1;
         else
             high = mid;
     }
-    return low > 0 ? w->runs[low - 1].worker : 0;
+    return low > 0 ? w->ranges[low - 1].worker : 0;
 }
 
 void workers_time_out(struct consumer *c, uint64_t seq)
@@ -214,7 +214,7 @@ void workers_write(struct codec_json_writer *w, const struct consumer *c, uint64
 void workers_reset(struct consumer *c)
 {
     struct workers *w = &c->workers;
-    free(w->runs);
+    free(w->ranges);
     free(w->deny_entry);
     seqmap_free(&w->others);
     *w = (struct workers){.servers = w->servers, .server_count = w->server_count};

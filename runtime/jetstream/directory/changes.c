@@ -255,7 +255,7 @@ bool change_account(struct store_change *c, slice from, slice to, slice stream)
         return refuse(c, "\"%.*s\" is the system account, which cannot run streams", ROOT_TEXT(to));
     if (!check(c, account_dirs_record(r, to)) || !run_passes(&p, move_if_wanted))
         return false;
-    if (c->streams == 0 && /* An earlier run may have moved everything. */
+    if (c->streams == 0 && /* An earlier attempt may have moved everything. */
         !(root_asset_path(r, &(struct asset_name){.account = to, .stream = stream}, path) &&
           root_has(r, path)))
         return refuse(c, "account \"%.*s\" has no such stream", ROOT_TEXT(from));
@@ -295,7 +295,7 @@ bool change_restore(struct store_change *c, const struct set_aside_item *item)
     if (!set_aside_root(c->root, item, dir, &inner) || !root_asset_path(&inner, &name, from) ||
         !root_asset_path(c->root, &name, to))
         return refuse(c, "the item's note is damaged");
-    /* An earlier run has restored the item, or its content was never moved into the set-aside directory. */
+    /* An earlier attempt has restored the item, or its content was never set aside. */
     if (root_lacks(c->root, from))
         return root_has(c->root, to) ? check(c, set_aside_discard(c->root, item))
                                      : refuse(c, "the item has no content any more");

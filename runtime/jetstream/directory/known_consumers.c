@@ -54,7 +54,7 @@ void known_consumers_remove_later(const struct store_root *r, struct storage_por
         return;
     storage_edits_add(&edits, JOURNAL_REMOVE, path, NULL, 0, SLICE_EMPTY);
     if (storage_edit_later(port, path, &edits) !=
-        0) /* An entry that stays is reported, and can be deleted then. */
+        0) /* An entry that stays is later reported as a missing consumer. */
         (void)known_consumers_remove(r, name, created, true);
 }
 

@@ -27,7 +27,7 @@ enum store_rc known_consumers_remove(const struct store_root *, const struct ass
                                      bool syncs);
 /* Returns whether the consumer has an entry and no directory. */
 bool known_consumers_is_missing(const struct store_root *, const struct asset_name *, int64_t created);
-/* Calls `fn` for each such consumer of the stream. */
+/* Calls `fn` for each consumer of the stream that has an entry and no directory. */
 void known_consumers_each_missing(const struct store_root *, const struct asset_name *stream, int64_t created,
                                   void (*fn)(void *ctx, slice consumer), void *ctx);
 

@@ -11,8 +11,8 @@ struct resealing {
 };
 
 /* The account's name is part of the key that seals a key file. The nonce stays, because a block's cipher uses
- * it. A file that the old account's key does not open was sealed with the new key by an earlier run, or is
- * damaged. */
+ * it. A file that the old account's key does not open was sealed with the new key by an earlier attempt, or
+ * is damaged. */
 static enum store_rc reseal(const struct resealing *p, const char *dir, const char *file, const char *context)
 {
     const struct store_root *r = p->root;

@@ -42,7 +42,7 @@ struct set_aside_item {
     int64_t last_ts;
 };
 
-/* The extent of a replica that is current and undamaged. */
+/* The state of a replica that is current and undamaged. */
 struct whole_copy {
     uint64_t next_seq; /* The replica's next sequence, or 0 if there is no such replica. */
     int64_t first_ts;  /* The timestamp of the replica's first message, or 0 if it has none. */

@@ -17,7 +17,7 @@ enum stream_mark {
     MARK_CONSUMERS, /* The backup's consumers are not all assigned yet. */
     MARK_RESTORED,  /* Both are done. */
     MARK_AWAY,      /* This server's replica of the stream was on another volume or snapshot. */
-    MARK_PARTIAL,   /* This disk is an earlier snapshot, which may lack messages of the only copy. */
+    MARK_PARTIAL,   /* This disk is an earlier snapshot, which may lack messages of the stream's only copy. */
     MARK_HELD,      /* This volume has held the stream's only replica. */
     STREAM_MARKS
 };
@@ -34,7 +34,7 @@ void stream_marks_free(struct stream_marks *);
 /* Sets or removes a mark, without an fsync. The mark exists after any failure. */
 enum store_rc stream_mark_set(struct stream_marks *, enum stream_mark, slice stream, int64_t created,
                               bool on);
-/* Sets *marks to the MARK_BIT of each mark of the stream. */
+/* Sets *marks to the MARK_BIT of each kind of mark file that the stream has. */
 void stream_marks_read(struct stream_marks *, slice stream, int64_t created, unsigned *marks);
 /* Makes the changes of all marks that were written durable. */
 enum store_rc stream_marks_sync(struct stream_marks *);

@@ -129,7 +129,7 @@ static const char *apply_deletes(struct catchup_fetch *f, slice state)
     return rc == STORE_OK ? NULL : store_rc_text(rc);
 }
 
-/* Collects a part of the feeder's duplicate window, and adopts the whole. Returns NULL, or why it failed. */
+/* Collects the sender's duplicate window, and adopts it once complete. Returns NULL, or why it failed. */
 static const char *take_ids(struct catchup_fetch *f, slice body)
 {
     struct byte_reader r = byte_reader_of(body);
@@ -143,7 +143,7 @@ static const char *take_ids(struct catchup_fetch *f, slice body)
         return NULL;
     enum store_rc rc = f->ids.failed ? STORE_NO_MEMORY : stream_ids_read(f->stream, buf_view(&f->ids));
     buf_free(&f->ids);
-    if (rc == STORE_BAD_STATE) /* The feeder has another hash function, so a retry would fail too. */
+    if (rc == STORE_BAD_STATE) /* The sending server has another hash function, so a retry would fail too. */
         fetch_log(f, 2, "Stream '%.*s' could not use the message ids of a catchup",
                   (int)stream_config(f->stream)->name.len, (const char *)stream_config(f->stream)->name.ptr);
     return rc == STORE_NO_MEMORY ? "out of memory" : NULL;

@@ -66,7 +66,7 @@ static void on_decided(void *ctx, const struct consumer_entry *e)
         break;
     }
     out_end(g, at);
-    if (e->kind == CONSUMER_ENTRY_RESET && e->count > 0) { /* A reset entry has no room for a trailer. */
+    if (e->kind == CONSUMER_ENTRY_RESET && e->count > 0) { /* A reset entry cannot carry the extra fields. */
         at = proposals_begin(&g->out);
         entry_put_skip(&g->out.bytes, e->stream);
         buf_u64(&g->out.bytes, e->count);
@@ -206,8 +206,9 @@ static bool is_latest_delivery(const struct consumer_group *g, const struct held
     return e != NULL && e->b == h->ts;
 }
 
-/* Emits a held effect. Returns false if a delivery meets backpressure. A message whose subscriber has left
- * goes to the next subscriber. One that its subscriber may not receive is redelivered after its ack wait. */
+/* Sends a delivery or reply that has waited for its log entry to commit. Returns false if a delivery meets
+ * backpressure. A message whose subscriber has left goes to the next subscriber. One that its subscriber may
+ * not receive is redelivered after its ack wait. */
 static bool emit_held(struct consumer_group *g, const struct held *h, int64_t now)
 {
     const struct consumer_message m = message_of(h);
@@ -216,7 +217,7 @@ static bool emit_held(struct consumer_group *g, const struct held *h, int64_t no
         enum consumer_verdict v = g->real->deliver(g->real_ctx, &m);
         if (v != CONSUMER_TAKEN && v != CONSUMER_BACKPRESSURE && g->engine != NULL)
             consumer_delivery_not_sent(g->engine, h->seq, h->ts);
-        /* With interest left, the next attempt could fail in the same way, and so on without a pause. */
+        /* While a subscriber is left, an immediate retry could fail in the same way, in an endless loop. */
         if (v == CONSUMER_NO_INTEREST && g->engine != NULL && !g->real->interest(g->real_ctx, m.to))
             consumer_deliver_again(g->engine, h->seq, h->ts, now);
         if (v == CONSUMER_TAKEN && g->options.policy.max_deliver > 0 && g->ahead != NULL &&

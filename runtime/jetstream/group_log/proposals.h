@@ -12,7 +12,7 @@
 #include <assert.h>
 
 struct proposals {
-    struct byte_buf bytes; /* each entry follows its length as a u32 */
+    struct byte_buf bytes; /* the entries, each after its length as a u32 */
     size_t count;
     bool must_sync; /* an entry may take effect only after a quorum's fsync */
 };
@@ -32,14 +32,14 @@ static inline slice proposals_last(const struct proposals *p, size_t at)
     return slice_from(buf_view(&p->bytes), at + 4);
 }
 
-/* Completes that entry. */
+/* Completes the entry that proposals_begin has begun at `at`. */
 static inline void proposals_end(struct proposals *p, size_t at)
 {
     put_u32(p->bytes.ptr + at, (uint32_t)proposals_last(p, at).len);
     p->count++;
 }
 
-/* Discards that entry instead, also after `bytes` has failed. */
+/* Discards the entry that was begun at `at`, also after `bytes` has failed. */
 static inline void proposals_discard(struct proposals *p, size_t at)
 {
     p->bytes.len = at;
@@ -57,7 +57,6 @@ static inline struct raft_entry *proposals_list(const struct proposals *p)
     return list;
 }
 
-/* Forgets all entries, and keeps the memory. */
 static inline void proposals_clear(struct proposals *p)
 {
     p->bytes.len = p->count = 0;

@@ -101,9 +101,8 @@ struct stream_group_options {
     struct ledger *outstanding; /* server-wide limit on unacknowledged catch-up bytes; borrowed */
 };
 
-/* Creates a group that has no stream yet. */
 struct stream_group *stream_group_new(const struct stream_group_options *);
-/* Replaces the options of these names, after a reload. */
+/* Replaces the options `snapshots_sources` and `one_by_one`, after a reload. */
 void stream_group_set_formats(struct stream_group *, bool snapshots_sources, bool one_by_one);
 /* Returns the value for stream_options.log. */
 struct stream_log stream_group_log(struct stream_group *);

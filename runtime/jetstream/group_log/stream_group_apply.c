@@ -286,7 +286,7 @@ static void apply_remove(struct stream_group *g, const struct entry_remove *r, u
     /* The store also overwrites a message that was removed before. */
     if (e.erase && r->seq > 0 && r->seq <= g->cursor && !group_note_erase(g, r->seq, index))
         group_stop(g, STREAM_GROUP_BROKEN, "an erase could not be recorded");
-    /* The other replicas remove the message, and so does this one later, so a refusal would be false. */
+    /* A broken replica sends no refusal: the others remove the message, and so does this one later. */
     if (!is_broken && group_leads(g) && r->requester.client.len > 0)
         g->sink.removed(g->sink.ctx, r, gone > 0 ? NULL : &why);
 }

@@ -52,8 +52,8 @@ static bool check_first_gap(void *search, uint64_t first, uint64_t last)
     return last < s->seq;
 }
 
-/* Overwrites the record if the snapshot has removed its message. A fact alone never removes one. The
- * snapshot's manifest already has what the erase means for a tier. */
+/* Overwrites an erased message's record if the snapshot has removed the message. A FACT_ERASED alone never
+ * removes one. The snapshot's manifest already has what the erase means for a tier. */
 static enum store_rc erase_if_removed(struct store *local, uint64_t seq)
 {
     struct store_state st;
@@ -91,7 +91,7 @@ uint64_t stream_group_last_erase(const struct stream_group *g)
     return g->last_erase;
 }
 
-/* A fact with an index beyond the log stems from the group that a backup was taken from. */
+/* A FACT_ERASED with an index beyond the log comes from the Raft group that a backup was taken from. */
 bool stream_group_forget_erases(struct stream_group *g, uint64_t through)
 {
     for (const struct fact *f = NULL; (f = next_erase(g, f)) != NULL;) {

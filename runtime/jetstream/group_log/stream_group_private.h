@@ -74,7 +74,7 @@ struct stream_group {
     bool waits;             /* see stream_group_hold */
     uint64_t losses;        /* the last value of stream_losses that was handled */
 
-    /* The sequences, eight bytes each, that the snapshot at `missed_through` has yet to erase here. */
+    /* The sequences, 8 bytes each, that the snapshot at `missed_through` has erased, and this replica not. */
     struct byte_buf missed_erases;
     uint64_t missed_through;
 
@@ -158,7 +158,7 @@ slice group_facts_of(slice state);
 /* ---- stream_group_erases.c: erases that a replica has missed ---- */
 /* Records that the entry at `index` has erased a message. Returns false on allocation failure. */
 bool group_note_erase(struct stream_group *, uint64_t seq, uint64_t index);
-/* Queues the erases in the facts, which the snapshot at `index` has just replaced. */
+/* Queues the erases that the snapshot at `index`, which was just installed, lists as FACT_ERASED. */
 enum store_rc group_list_missed_erases(struct stream_group *, uint64_t index);
 /* Performs queued erases as far as the turn and the disk allow. Returns true if none is left. */
 bool group_repeat_erases(struct stream_group *);

@@ -97,8 +97,8 @@ static enum delivery_verdict on_request(struct delivery_service *ingress, struct
     return v;
 }
 
-/* Allows deliveries in runs (batches). Direct gets match the API's subscription too, which must not prevent
- * their batching. The API's own requests are never batched, because they are screened (api/screen.h). */
+/* Allows deliveries in trains (delivery/train.h). Direct gets match the API's subscription too, which must
+ * not prevent that. The API's own requests form no trains, because api/screen.h checks them. */
 static bool allows_runs(struct delivery_service *)
 {
     return true;

@@ -29,7 +29,6 @@ enum js_stale_reads {
     JS_STALE_NONE,  /* `stale_reads: false` */
 };
 
-/* The feature flags. */
 struct js_features {
     bool ack_v2;            /* js_ack_fc_v2: ack subjects name domain and account */
     bool api_reply_v2;      /* js_api_reply_v2: see sourcing_options.scoped_replies */
@@ -51,13 +50,13 @@ struct js_node_clustering {
     int64_t max_catchup; /* bytes in flight to all replicas that catch up; 0: the default */
     enum js_stale_reads stale_reads;
     bool acks_written;     /* `replica_ack: written` */
-    bool balances_leaders; /* raft_groups/balance.h */
+    bool balances_leaders; /* see mqtt/delivery/forward.h */
     bool has_hub;          /* this server is a leaf node, and may extend its hub's JetStream */
     /* [any loop] Returns whether this server has a connection to another one. */
     bool (*connected)(void *ctx);
     void (*identified)(void *ctx, uint64_t id, uint64_t members); /* see js_cluster_options */
     void *ctx;
-    /* It works like fabric_routes_are_drained. */
+    /* Works like fabric_routes_are_drained. */
     bool (*routes_are_drained)(const struct account *, int64_t since, struct touched *);
 };
 
@@ -68,7 +67,7 @@ struct js_node_options {
     struct net_loops *loops; /* at least two workers: the shards, and last the API loop */
     struct delivery_host *delivery;
     const struct accounts_ref *accounts;
-    /* [any] Gets the ID of this server's volume, and that of each other member. It may be NULL. */
+    /* [any] Gets the ID of this server's volume, and that of each other member. May be NULL. */
     void (*knows_volume)(void *ctx, slice id, bool is_own);
     void *knows_volume_ctx;
     const char *dir;     /* the store directory; streams are in its subdirectory "jetstream" */
@@ -85,8 +84,8 @@ struct js_node_options {
     uint64_t max_queued_messages, max_queued_bytes; /* of one MQTT session; 0: no limit */
     bool queues_give_way_to_all;                    /* see struct queue_limits */
     bool has_leaf_links; /* This server, or another of its cluster, may have leaf connections. */
-    bool mqtt_edge;      /* mqtt/delivery/edge.h */
-    bool mqtt_site;      /* mqtt/delivery/forward.h */
+    bool mqtt_edge;      /* see mqtt/delivery/edge.h */
+    bool mqtt_site;      /* see mqtt/delivery/forward.h */
     struct js_batch_limits batches;
     int64_t max_payload; /* bytes, at the start; 0 or less: no limit */
     int64_t max_pending; /* bytes that may be queued for a client; it bounds one direct get */
@@ -97,7 +96,7 @@ struct js_node_options {
     slice system_account;           /* The name of the system account. */
     bool lenient;                   /* accept requests with unknown JSON fields */
     size_t max_requests, max_infos; /* API requests that may wait for streams (api.h); 0: the default */
-    struct js_features features;    /* at the start */
+    struct js_features features;    /* the flags at the server's start */
     struct js_node_clustering clustering;
     /* [any loop] Returns whether the finding has lasted long enough to count as a problem. Sets *age to the
      * ns for which the scans have reported it, or to 0. May be NULL. */
@@ -142,7 +141,7 @@ void js_node_route_changed(struct js_node *, slice server_name, bool there);
 /* [any] Reports a leaf node connection to a hub in the system account. Returns whether both sides form one
  * JetStream system. On a standalone server that is `same_domain`. */
 bool js_node_joins(struct js_node *, bool same_domain);
-/* [any] Returns whether this server's cluster is known, also from an earlier run, not to join such a hub. */
+/* [any] Returns whether this server's cluster is known, also from an earlier run, not to extend a hub. */
 bool js_node_is_apart(const struct js_node *);
 /* [any] Allows or forbids this server to lead the account's replicated streams and consumers. When it is
  * forbidden, the server steps down. */

@@ -108,7 +108,8 @@ void js_view_dead_letters(const struct js_node *n, void (*fn)(void *ctx, const s
     }
 }
 
-uint32_t js_view_find_captor(const struct js_node *n, slice account, slice subject, bool *is_certain)
+uint32_t js_view_find_capturing_stream(const struct js_node *n, slice account, slice subject,
+                                       bool *is_certain)
 {
     const uint32_t captor = catalog_find_captor(n->meta, account, subject, is_certain);
     *is_certain &= !n->options.clustering.on || atomic_load(&n->member.is_led);
@@ -182,7 +183,7 @@ void js_view_end(struct js_node *n, struct net_loop *l, struct js_view_walk *w)
 
 /* ---- a stream ---- */
 
-/* After a failed write, the store can look empty or hold a part of a batch. */
+/* The counts are unreliable after a failed write: the store can look empty or hold a part of a batch. */
 static bool has_counts(const struct hosted_stream *h)
 {
     return stream_read_error(h->engine) == STORE_OK;
@@ -344,7 +345,6 @@ static slice group_name_of(const struct hosted_stream *h)
     return h->replica != NULL ? replica_member(h)->config.name : slice_str(h->group.name);
 }
 
-/* Writes the names of the Raft groups. */
 static void write_groups(const struct hosted_stream *h, struct codec_json_writer *w, bool consumers)
 {
     bool any = false;

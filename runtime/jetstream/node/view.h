@@ -34,7 +34,8 @@ void js_view_accounts(const struct js_node *, void (*fn)(void *ctx, const struct
                       void *ctx);
 /* [any] Returns the result of catalog_find_captor, and sets whether this server knows all streams of the
  * account. */
-uint32_t js_view_find_captor(const struct js_node *, slice account, slice subject, bool *is_certain);
+uint32_t js_view_find_capturing_stream(const struct js_node *, slice account, slice subject,
+                                       bool *is_certain);
 /* [API loop] Returns the number of requests in the API queues of the accounts. */
 size_t js_view_queued_requests(struct js_node *);
 

@@ -14,32 +14,32 @@
 
 struct js_stream_figures {
     slice account, name, raft_group;
-    slice leader; /* This server for a stream without a Raft group. The details have that of any other. */
+    slice leader; /* This server's name without a Raft group; otherwise see js_view_stream_details. */
     int64_t max_msgs, max_bytes;
-    bool has_state; /* It is false if the stream cannot read its files. `numbers` is zero then. */
+    bool has_state; /* False if the stream cannot read its files. `numbers` is zero then. */
     struct stream_figures numbers;
 };
 struct js_stream_figures js_view_stream_figures(struct hosted_stream *);
 void js_view_stream_details(struct hosted_stream *, struct codec_json_writer *);
-/* See stream_count_at_most. The stream must have its state. */
+/* Works like stream_count_at_most. The stream must have `has_state`. */
 uint64_t js_view_stream_count(struct hosted_stream *, struct store_filter);
-/* Returns the store, which the caller may only read. The stream must have its state. */
+/* Returns the store, which the caller may only read. The stream must have `has_state`. */
 struct store *js_view_stream_store(struct hosted_stream *);
 
-/* A stream stores the dead letters of a consumer of its account, whose subjects match the pattern. */
+/* A pair of a consumer and a stream that stores its dead letters, whose subjects match the pattern. */
 struct js_dead_letter_view {
     slice account, stream, pattern;
     slice origin, consumer; /* The consumer's stream, and its name. */
     size_t streams;         /* The number of streams that store this consumer's dead letters. */
 };
-/* [API loop] Calls `fn` for each such pair of a stream and a consumer. Mappings and imports are ignored. */
+/* [API loop] Calls `fn` for each js_dead_letter_view of this server. It ignores mappings and imports. */
 void js_view_dead_letters(const struct js_node *, void (*fn)(void *ctx, const struct js_dead_letter_view *),
                           void *ctx);
 
 struct consumer_replica;
 struct js_consumer_view {
     slice name, description;
-    slice leader; /* It is empty on a standalone server, and while no leader is known. */
+    slice leader; /* The leader's name. It is empty on a standalone server, and while no leader is known. */
     struct hosted_stream *stream;
     struct consumer *engine;                /* NULL on a follower */
     const struct consumer_replica *replica; /* NULL for a consumer without a Raft group */

@@ -17,7 +17,8 @@
 
 #define UPPER_STEP (UINT64_C(1) << 32)
 
-/* The files have the generation and its complement, and records of a server, a volume and an upper half. */
+/* The sizes in the two files. One has this volume's generation and its complement. The other has records of a
+ * server, its volume and the upper half of its generation. */
 enum { OWN_SIZE = 16, RECORD_SIZE = 24 };
 
 struct js_generation_write {
@@ -27,7 +28,7 @@ struct js_generation_write {
     char path[DISK_PATH_MAX];
 };
 
-static bool own_path(const struct js_cluster *c, char path[DISK_PATH_MAX])
+static bool generation_file_path(const struct js_cluster *c, char path[DISK_PATH_MAX])
 {
     return root_path(&(struct store_root){.dir = c->options.dir}, path, ROOT_STAGING "/" GENERATION_NAME);
 }
@@ -105,7 +106,7 @@ size_t js_generations_write(const struct js_cluster *c, const raft_id *members, 
     return JS_GENERATIONS_SIZE(count);
 }
 
-static void note_own(struct js_cluster *c, uint64_t stated)
+static void note_generation_stated_for_us(struct js_cluster *c, uint64_t stated)
 {
     struct js_generations *g = &c->generations;
     if (!js_cluster_is_outdated(c))
@@ -135,7 +136,7 @@ bool js_generations_read(struct js_cluster *c, raft_id sender, slice members, sl
         if (r.generation > known && r.server != c->self)
             record(c, &s, r);
         else if (r.generation > known && r.generation > g->stated)
-            note_own(c, r.generation);
+            note_generation_stated_for_us(c, r.generation);
     }
     if (!is_behind || c->api_loop->now < g->reply_at)
         return false;
@@ -172,11 +173,11 @@ static void on_written(struct storage_job *job, int rc)
     free(w);
 }
 
-static bool write_own(struct js_cluster *c, uint64_t generation)
+static bool write_own_generation(struct js_cluster *c, uint64_t generation)
 {
     uint8_t file[OWN_SIZE];
     struct js_generation_write *w = must_calloc(1, sizeof *w);
-    if (!own_path(c, w->path)) {
+    if (!generation_file_path(c, w->path)) {
         free(w);
         return false;
     }
@@ -204,23 +205,23 @@ void js_generations_tick(struct js_cluster *c)
         return;
     if (js_cluster_is_outdated(c))
         upper->review_outdated(c->options.meta_ctx);
-    /* An earlier step could pass the generation that the others know. */
+    /* Growing before the comparison could overtake the generation that others know, and hide a rollback. */
     if (js_cluster_is_outdated(c) || !upper->has_compared(c->options.meta_ctx) || g->write != NULL)
         return;
     if (g->accepted > g->own) {
-        (void)write_own(c, g->accepted); /* The next tick tries again. */
+        (void)write_own_generation(c, g->accepted); /* The next tick tries again. */
     } else if (c->api_loop->now >= g->grows_at && atomic_exchange(&g->has_changed, false)) {
         bool is_lasting = g->is_lasting;
         g->is_lasting = false;
         g->grows_at = c->api_loop->now + NS_PER_SECOND / 2;
-        if (!write_own(c, is_lasting ? (g->own / UPPER_STEP + 1) * UPPER_STEP : g->own + 1)) {
+        if (!write_own_generation(c, is_lasting ? (g->own / UPPER_STEP + 1) * UPPER_STEP : g->own + 1)) {
             g->is_lasting = true;
             atomic_store(&g->has_changed, true);
         }
     }
 }
 
-bool js_cluster_note_message(struct js_cluster *c)
+bool js_cluster_note_unreplicated_write(struct js_cluster *c)
 {
     atomic_bool *has_changed = &c->generations.has_changed;
     return !atomic_load_explicit(has_changed, memory_order_relaxed) && !atomic_exchange(has_changed, true);
@@ -243,7 +244,8 @@ int js_generations_open(struct js_cluster *c)
     struct disk *disk = c->options.env->disk;
     char path[DISK_PATH_MAX];
     struct byte_buf own = {0}, records = {0};
-    enum store_rc rc = own_path(c, path) ? files_read(disk, path, OWN_SIZE, &own) : STORE_NOT_FOUND;
+    enum store_rc rc =
+        generation_file_path(c, path) ? files_read(disk, path, OWN_SIZE, &own) : STORE_NOT_FOUND;
     if (rc == STORE_OK && own.len == OWN_SIZE && get_u64(own.ptr) == ~get_u64(own.ptr + 8))
         g->own = get_u64(own.ptr);
     if (!files_trouble(rc) && records_path(c, path))

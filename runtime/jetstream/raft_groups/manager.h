@@ -47,7 +47,7 @@ struct js_group_config {
     bool fresh;
     bool preferred;                 /* chosen as the first leader, so it campaigns at once */
     bool learner;                   /* joins a group that has data, and does not vote until it is a member */
-    struct raft_log *former_log;    /* as in struct raft_node_config */
+    struct raft_log *former_log;    /* the in-memory log from before a close, or NULL */
     const struct raft_upper *upper; /* The callbacks, which are copied. */
     void *ctx;
 };
@@ -217,15 +217,15 @@ const char *js_cluster_health_error(const struct js_cluster *, char text[JS_HEAL
 bool js_cluster_is_kept_out(const struct js_cluster *);
 /* [API loop] Returns true if the cluster saw this server on another volume before this start. */
 bool js_cluster_had_other_volume(const struct js_cluster *);
-/* [API loop] Returns true if the cluster has seen a later state of this server's volume (generations.c). That
- * ends with js_cluster_accept_generation, which must follow the durable marks of the streams. */
+/* [API loop] Returns true if the cluster has seen a later state of this server's volume (generations.c).
+ * js_cluster_accept_generation ends that, and must wait until the affected streams are durably marked. */
 bool js_cluster_is_outdated(const struct js_cluster *);
 void js_cluster_accept_generation(struct js_cluster *);
 /* [any] Reports that a stream without another copy has stored a message. Returns true if the caller should
- * have js_cluster_raise_generation called, which otherwise happens within a second. */
-bool js_cluster_note_message(struct js_cluster *);
-/* [API loop] Lets the volume's generation grow after such a message, or with `is_lasting` after a stream has
- * come to this volume. */
+ * arrange a call of js_cluster_raise_generation, which otherwise happens within a second. */
+bool js_cluster_note_unreplicated_write(struct js_cluster *);
+/* [API loop] Raises the volume's generation after a stream without another copy has stored a message, or with
+ * `is_lasting` after a stream has come to this volume. */
 void js_cluster_raise_generation(struct js_cluster *, bool is_lasting);
 /* [API loop] Returns the name of a server that this one has seen, also before this start, or an empty slice.
  * It is valid until the end of the turn. */

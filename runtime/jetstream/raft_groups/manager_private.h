@@ -38,7 +38,7 @@ struct js_wire {
     struct raft_group **offline; /* groups that were opened before the server was online */
     size_t offline_count, offline_cap;
     bool open;
-    struct net_timer watch; /* see js_fitness_watch */
+    struct net_timer watch; /* the timer of js_fitness_watch */
     bool saw_api_hang;
     int64_t read_through;                  /* the arrival time of the last message that was read */
     struct js_group_load *offered;         /* see js_group_load_offer; may be NULL */
@@ -216,7 +216,7 @@ void js_fitness_check(struct js_cluster *);
 void js_fitness_watch(void *wire);
 /* Takes another server's report. */
 void js_fitness_receive(struct js_cluster *, slice body);
-/* Has every loop review its groups. */
+/* Makes every loop check whether its groups should give up leadership. */
 void js_fitness_review(struct js_cluster *);
 /* [shard] Returns whether that member can serve the group. */
 bool js_group_member_can_serve(const struct js_cluster *, const struct raft_group *, raft_id);
@@ -296,9 +296,9 @@ struct js_hello {
     bool moved;    /* The sender runs on another volume than the one that this server has recorded. */
     /* The sender has an ID, and has recorded another volume for this server; see rule 12 in cluster_id.c. */
     bool recalls;
-    bool behind;   /* The sender counts for rule 10 in cluster_id.c: our last entry is beyond its term. */
-    bool branched; /* The sender is a member that counts for rule 13 in cluster_id.c. */
-    bool meets;    /* The sender counts for a meeting of this server (meetings.c). */
+    bool behind;   /* Our last meta entry has a later term than the sender (rule 10 in cluster_id.c). */
+    bool branched; /* The sender is a member whose history contradicts ours (rule 13 in cluster_id.c). */
+    bool meets; /* The sender counts toward the quorum that this server records at its start (meetings.c). */
     /* Only if `meets`: the term of the sender's last meta entry, and its lowest clock, in ms like a term. */
     uint64_t last_term, clock;
 };
@@ -330,7 +330,7 @@ void js_identity_send_hello_before(struct js_cluster *, slice subject);
 bool js_identity_admits(const struct js_cluster *, const struct internal_msg *);
 /* Repeats requests and lets hellos expire. Call it once a second with the meta group's status. */
 void js_identity_tick(struct js_cluster *, const struct raft_status *);
-/* Sends a hello, if the meta group is open. */
+/* Sends this server's cluster ID and history (cluster_id.c), if the meta group is open. */
 void js_identity_send_hello(struct js_cluster *);
 
 /* ---- member_names.c: the names of the other servers; all on the API loop ---- */
@@ -385,30 +385,30 @@ struct js_generations {
     } records[RAFT_PEERS_MAX];
     size_t count;
     uint64_t own;            /* the durable generation of this volume */
-    uint64_t stated;         /* the highest one that a hello has stated, if that was above `own` */
-    uint64_t accepted;       /* the value of `stated` for which the streams are marked */
+    uint64_t stated;         /* the highest generation that others know of this volume, if above `own` */
+    uint64_t accepted;       /* the value of `stated` for which the affected streams are durably marked */
     atomic_bool has_changed; /* [any] The generation has to grow. */
-    bool is_lasting;         /* Its upper half grows next. */
+    bool is_lasting; /* The next raise increments the generation's upper half, which other members store. */
     int64_t grows_at, reply_at;
     struct js_generation_write *write; /* the job in flight, or NULL */
 };
 /* Reads the files. Returns 0 or -errno. */
 int js_generations_open(struct js_cluster *);
 void js_generations_close(struct js_cluster *);
-/* Writes the part of a hello that follows its volumes, and returns its size. */
+/* Writes the members' generations into a hello (cluster_id.c), and returns their size. */
 size_t js_generations_write(const struct js_cluster *, const raft_id *members, size_t count, uint8_t *out);
-/* Reads that part, which may be empty. Returns true if the sender needs a hello. */
+/* Reads the generations in a member's hello, which may be missing. Returns true if it needs a reply. */
 bool js_generations_read(struct js_cluster *, raft_id sender, slice members, slice part);
-/* Has an outdated volume reviewed, and lets the generation grow if that is due. Call it once a second. */
+/* Calls `review_outdated` for an outdated volume, and raises the generation if due. Call it once a second. */
 void js_generations_tick(struct js_cluster *);
 
 /* ---- list_file.c: a list and a number in the meta group's directory; all on the API loop ---- */
 
 struct js_list_file {
-    const char *name, *contents; /* The log names the contents after a failure. */
+    const char *name, *contents; /* The file's name, and what the log calls its contents after a failure. */
     size_t item_size, max;       /* The bytes of one item, and of the longest list. */
 };
-/* Has the file replaced soon, and logs a failure. */
+/* Replaces the file in the background, and logs a failure. */
 void js_list_file_save(const struct js_cluster *, const struct js_list_file *, uint64_t number, slice list);
 /* Reads the file. A missing or damaged one leaves the results as they are. Returns 0 or -errno. */
 int js_list_file_load(const struct js_cluster *, const struct js_list_file *, uint64_t *number, uint8_t *list,
@@ -420,8 +420,8 @@ enum { JS_RESTART_SIZE = 32, JS_RESTARTS_MAX = UINT8_MAX * JS_RESTART_SIZE };
 
 struct js_restarts {
     uint64_t started; /* The wall clock at this server's start, in ms like a term. */
-    uint64_t unled;   /* The lowest `started` since this server last had a meta leader, or 0. */
-    /* The last leap that this server's log had while it was the leader of term `seen_in`. */
+    uint64_t unled;   /* The lowest value of `started` since this server last had a meta leader, or 0. */
+    /* The last jump of the term in this server's log, as seen while it led term `seen_in`. */
     struct js_leap {
         uint64_t before, term, seen_in;
     } leap;
@@ -436,15 +436,15 @@ void js_restarts_note_start(struct js_cluster *);
 void js_restarts_forget(struct js_cluster *);
 /* Makes a leader record the last restart in its log, once that is committed. */
 void js_restarts_record(struct js_cluster *, const struct raft_status *);
-/* Writes a part of a hello, which has at most 1 + JS_RESTARTS_MAX bytes, and returns its size. */
+/* Writes the list of restarts into a hello, at most 1 + JS_RESTARTS_MAX bytes, and returns its size. */
 size_t js_restarts_write(const struct js_cluster *, uint8_t *out);
-/* Takes over that part of the leader's hello, which may be empty. This server must be current. */
+/* Adopts the list of restarts in the leader's hello, which may be empty. This server must be current. */
 void js_restarts_follow(struct js_cluster *, slice part);
-/* Returns whether that part shows another history, whose terms could lose against ours. */
+/* Returns whether a hello's list of restarts shows another history, whose terms could lose against ours. */
 bool js_restarts_outrank(const struct js_cluster *, slice part);
-/* Returns the lowest clock of that part's restarts that are a leap after the term, or UINT64_MAX. */
-uint64_t js_restarts_lowest_after(slice part, uint64_t term);
-/* Returns what follows that part in a hello. */
+/* Returns the lowest clock of a hello's restarts that began well after the term, or UINT64_MAX. */
+uint64_t js_restarts_lowest_clock_after(slice part, uint64_t term);
+/* Returns the bytes of a hello that follow its list of restarts. */
 slice js_restarts_skip(slice part);
 /* Returns the term of the last recorded restart, or 0. */
 uint64_t js_restarts_newest(const struct js_cluster *);
@@ -454,26 +454,26 @@ uint64_t js_restarts_newest(const struct js_cluster *);
 enum { JS_MEETINGS_HEAD = 20, JS_MEETING_SIZE = 24, JS_MEETINGS_MAX = RAFT_PEERS_MAX * JS_MEETING_SIZE };
 
 struct js_meetings {
-    uint64_t claim;   /* The lowest clock at this server's last meeting, or 0 if it has had a leader since. */
-    bool has_met;     /* This server has recorded a meeting since its start. */
-    bool was_claimed; /* `claim` is from before this server's start. */
+    uint64_t claim;   /* The lowest clock of the last quorum met after a start, or 0 after a meta leader. */
+    bool has_met;     /* This server has recorded a quorum since its start. */
+    bool was_claimed; /* `claim` was recorded before this server's start. */
     size_t len;
-    uint8_t list[JS_MEETINGS_MAX]; /* The last meeting of each member. */
+    uint8_t list[JS_MEETINGS_MAX]; /* The last quorum that each member has recorded after a start. */
 };
 /* Reads the file. Returns 0 or -errno. */
 int js_meetings_open(struct js_cluster *);
-/* Call it when this server leads the meta group, or has discarded the log. */
-void js_meetings_end_claim(struct js_cluster *);
+/* Clears `claim`. Call it when this server leads the meta group, or has discarded the log. */
+void js_meetings_on_leader(struct js_cluster *);
 /* Writes the last part of a hello, which has at most JS_MEETINGS_HEAD + JS_MEETINGS_MAX bytes, and returns
  * its size. */
 size_t js_meetings_write(const struct js_cluster *, uint8_t *out);
-/* Sets `meets` and `last_term` of a member's hello from its restarts and what follows them. Sets `branched`
- * if one side claims a meeting that the other lacks, and the member's clocks could lose against ours. */
+/* Compares a member's recorded quorums with ours, and sets `meets` and `last_term`. Sets `branched` if one
+ * side has a leaderless start that the other lacks, and the member's clocks could lose against ours. */
 void js_meetings_judge(const struct js_cluster *, struct js_hello *, slice restarts);
-/* Takes the meetings from that part of a member's hello, which has been kept. Returns true if this server has
- * recorded a meeting or claim of its own, which the caller must announce. */
+/* Merges the recorded quorums in a member's hello, which the caller has kept. Returns true if this server has
+ * recorded a new one of its own, which the caller must announce. */
 bool js_meetings_read(struct js_cluster *, slice part);
-/* Takes over that part of the leader's hello, which may be empty. This server must be current. */
+/* Adopts the list of restarts in the leader's hello, which may be empty. This server must be current. */
 void js_meetings_follow(struct js_cluster *, slice part);
 
 /* ---- manager.c ---- */

@@ -19,7 +19,7 @@
 /* The fields of a meeting, 8 bytes each. The upper half of MARK counts the server's meetings, and the lower
  * half is random. REACHED is the highest term of the participants' last meta entries. */
 enum { SERVER = 0, MARK = 8, REACHED = 16 };
-/* A hello has the term of the sender's last entry, `claim`, the number of meetings, and those. */
+/* Offsets in a hello: the term of the sender's last entry, `claim`, and the meetings' count and list. */
 enum { PART_TERM = 0, PART_CLAIM = 8, PART_COUNT = 16, PART_LIST = JS_MEETINGS_HEAD };
 static const struct js_list_file file = {"meetings", "the starts of the members", JS_MEETING_SIZE,
                                          JS_MEETINGS_MAX};
@@ -39,12 +39,12 @@ int js_meetings_open(struct js_cluster *c)
 
 /* ---- the list ---- */
 
-static slice own_list(const struct js_cluster *c)
+static slice own_meetings(const struct js_cluster *c)
 {
     return slice_make(c->meetings.list, c->meetings.len);
 }
 
-/* Returns false if that part of a hello has no list. */
+/* Finds the list of meetings in a hello. Returns false if there is none. */
 static bool read_list(slice part, slice *list)
 {
     const size_t len = part.len >= PART_LIST ? (size_t)get_u32(part.ptr + PART_COUNT) * JS_MEETING_SIZE : 0;
@@ -53,7 +53,7 @@ static bool read_list(slice part, slice *list)
     return valid;
 }
 
-/* Returns that field of the server's meeting, or 0 if the list has none. */
+/* Returns one field of the server's record in the list of meetings, or 0 if the list has none. */
 static uint64_t field_of(slice list, raft_id server, size_t field)
 {
     for (size_t at = 0; at < list.len; at += JS_MEETING_SIZE) {
@@ -87,7 +87,7 @@ static void put(struct js_meetings *m, const struct raft_peers *members, const u
     memcpy(m->list + m->len - JS_MEETING_SIZE, meeting, JS_MEETING_SIZE);
 }
 
-static bool is_leap_after(uint64_t term, uint64_t earlier)
+static bool is_term_jump_after(uint64_t term, uint64_t earlier)
 {
     return term > earlier && term - earlier > RAFT_TERM_LEAP;
 }
@@ -99,15 +99,15 @@ struct attendance {
     uint64_t reached, clock; /* The highest term of a last entry, and the lowest clock. */
 };
 
-/* Counts this server and the participants whose last entries are no leap after `limit`. */
-static struct attendance attendance_up_to(const struct js_cluster *c, const struct raft_status *s,
-                                          uint64_t limit)
+/* Counts this server and the members at the meeting whose last terms have not jumped past `limit`. */
+static struct attendance count_participants_up_to(const struct js_cluster *c, const struct raft_status *s,
+                                                  uint64_t limit)
 {
     const struct js_restarts *r = &c->restarts;
     struct attendance a = {1, s->pterm, r->unled != 0 && r->unled < r->started ? r->unled : r->started};
     for (size_t i = 0; i < c->identity.count; i++) {
         const struct js_hello *h = &c->identity.hellos[i];
-        if (!h->meets || h->until <= c->api_loop->now || is_leap_after(h->last_term, limit))
+        if (!h->meets || h->until <= c->api_loop->now || is_term_jump_after(h->last_term, limit))
             continue;
         a.count++;
         a.reached = h->last_term > a.reached ? h->last_term : a.reached;
@@ -116,27 +116,27 @@ static struct attendance attendance_up_to(const struct js_cluster *c, const stru
     return a;
 }
 
-/* A quorum without a later restart can run without the members that have one, so it replaces a meeting that
- * has needed those. Returns true if this server has a new meeting or claim. */
-static bool meet(struct js_cluster *c, const struct raft_status *s)
+/* Records a meeting with a quorum. Returns true if it or `claim` is new. A quorum without a later restart can
+ * run without the members that have one, so it replaces a meeting that has needed those. */
+static bool record_quorum_meeting(struct js_cluster *c, const struct raft_status *s)
 {
     struct js_meetings *m = &c->meetings;
     if (s->had_leader || s->pindex == 0)
         return false;
-    struct attendance a = attendance_up_to(c, s, s->pterm);
+    struct attendance a = count_participants_up_to(c, s, s->pterm);
     const bool claims_again = a.count > 1 && a.count < s->quorum && m->claim == 0;
     if (claims_again)
         m->claim = a.clock;
     if (a.count < s->quorum)
-        a = attendance_up_to(c, s, UINT64_MAX);
+        a = count_participants_up_to(c, s, UINT64_MAX);
     if (a.count < s->quorum ||
-        (m->has_met && !is_leap_after(field_of(own_list(c), c->self, REACHED), a.reached)))
+        (m->has_met && !is_term_jump_after(field_of(own_meetings(c), c->self, REACHED), a.reached)))
         return claims_again;
     uint8_t meeting[JS_MEETING_SIZE];
     uint32_t random;
     env_random(c->options.env, &random, sizeof random);
     memcpy(meeting + SERVER, &c->self, sizeof c->self);
-    put_u64(meeting + MARK, ((field_of(own_list(c), c->self, MARK) >> 32) + 1) << 32 | random);
+    put_u64(meeting + MARK, ((field_of(own_meetings(c), c->self, MARK) >> 32) + 1) << 32 | random);
     put_u64(meeting + REACHED, a.reached);
     put(m, &s->peers, meeting);
     m->claim = a.clock;
@@ -145,7 +145,7 @@ static bool meet(struct js_cluster *c, const struct raft_status *s)
     return true;
 }
 
-void js_meetings_end_claim(struct js_cluster *c)
+void js_meetings_on_leader(struct js_cluster *c)
 {
     if (c->meetings.claim == 0)
         return;
@@ -166,7 +166,7 @@ size_t js_meetings_write(const struct js_cluster *c, uint8_t *out)
 }
 
 /* Returns whether the second list neither has the server's meeting from the first, nor a later one. */
-static bool lacks(slice list, slice other, raft_id server)
+static bool lacks_meeting(slice list, slice other, raft_id server)
 {
     const uint64_t mark = field_of(list, server, MARK), known = field_of(other, server, MARK);
     return known != mark && known >> 32 <= mark >> 32;
@@ -175,24 +175,24 @@ static bool lacks(slice list, slice other, raft_id server)
 void js_meetings_judge(const struct js_cluster *c, struct js_hello *h, slice restarts)
 {
     const struct js_meetings *m = &c->meetings;
-    const slice own = own_list(c), part = js_restarts_skip(restarts);
+    const slice own = own_meetings(c), part = js_restarts_skip(restarts);
     slice list;
     if (!read_list(part, &list))
         return;
     const uint64_t claim = get_u64(part.ptr + PART_CLAIM), restart = js_restarts_newest(c),
                    reached = field_of(own, c->self, REACHED);
-    const bool claims_conflict =
-        claim != 0 && m->claim != 0 && lacks(own, list, c->self) && lacks(list, own, h->server);
+    const bool claims_conflict = claim != 0 && m->claim != 0 && lacks_meeting(own, list, c->self) &&
+                                 lacks_meeting(list, own, h->server);
     h->last_term = get_u64(part.ptr + PART_TERM);
-    h->branched |= h->leader == 0 && claim != 0 && !is_leap_after(claim, restart) &&
-                   is_leap_after(restart, field_of(list, h->server, REACHED)) &&
+    h->branched |= h->leader == 0 && claim != 0 && !is_term_jump_after(claim, restart) &&
+                   is_term_jump_after(restart, field_of(list, h->server, REACHED)) &&
                    field_of(list, h->server, MARK) != field_of(own, h->server, MARK);
-    h->branched |= m->was_claimed && lacks(own, list, c->self) &&
-                   (is_leap_after(m->claim, js_restarts_lowest_after(restarts, reached)) ||
-                    (claims_conflict && is_leap_after(m->claim, claim)));
-    /* A meeting with a server from a history that lacks our claim would replace the evidence. */
-    h->meets = !h->branched && !(claims_conflict && is_leap_after(claim, m->claim)) &&
-               (m->claim == 0 || !is_leap_after(h->last_term, reached) ||
+    h->branched |= m->was_claimed && lacks_meeting(own, list, c->self) &&
+                   (is_term_jump_after(m->claim, js_restarts_lowest_clock_after(restarts, reached)) ||
+                    (claims_conflict && is_term_jump_after(m->claim, claim)));
+    /* A meeting with a server that lacks our `claim` would overwrite the evidence of the rollback. */
+    h->meets = !h->branched && !(claims_conflict && is_term_jump_after(claim, m->claim)) &&
+               (m->claim == 0 || !is_term_jump_after(h->last_term, reached) ||
                 field_of(list, c->self, MARK) == field_of(own, c->self, MARK));
 }
 
@@ -201,18 +201,19 @@ bool js_meetings_read(struct js_cluster *c, slice part)
     const struct raft_status s = js_group_state(c->meta.group);
     slice list;
     bool changed = false;
-    if (!read_list(part, &list) || slice_eq(list, own_list(c)))
+    if (!read_list(part, &list) || slice_eq(list, own_meetings(c)))
         list = SLICE_EMPTY;
     for (size_t at = 0; at < list.len; at += JS_MEETING_SIZE) {
         const uint8_t *meeting = list.ptr + at;
         const raft_id server = raft_id_of((const char *)meeting + SERVER);
-        if (server == c->self || get_u64(meeting + MARK) <= field_of(own_list(c), server, MARK) ||
-            is_leap_after(js_restarts_newest(c), get_u64(meeting + REACHED)) || !is_among(&s.peers, server))
+        if (server == c->self || get_u64(meeting + MARK) <= field_of(own_meetings(c), server, MARK) ||
+            is_term_jump_after(js_restarts_newest(c), get_u64(meeting + REACHED)) ||
+            !is_among(&s.peers, server))
             continue;
         put(&c->meetings, &s.peers, meeting);
         changed = true;
     }
-    const bool has_met = meet(c, &s);
+    const bool has_met = record_quorum_meeting(c, &s);
     if (changed || has_met)
         save(c);
     return has_met;
@@ -223,10 +224,11 @@ void js_meetings_follow(struct js_cluster *c, slice part)
     struct js_meetings *m = &c->meetings;
     slice list;
     const bool has_list = read_list(part, &list);
-    if (has_list && get_u64(part.ptr + PART_CLAIM) != 0) /* No restart has replaced the claims yet. */
+    /* The leader has recorded no restart since its `claim`. */
+    if (has_list && get_u64(part.ptr + PART_CLAIM) != 0)
         return;
-    if (!has_list || slice_eq(list, own_list(c))) {
-        js_meetings_end_claim(c);
+    if (!has_list || slice_eq(list, own_meetings(c))) {
+        js_meetings_on_leader(c);
         return;
     }
     memcpy(m->list, slice_ptr(list), list.len);

@@ -100,7 +100,7 @@ static void report_leader(struct js_cluster *c)
         return;
     }
     log_inf(c->options.log, "Self is new JetStream cluster metadata leader");
-    if (c->restarts.unled != 0) /* The hello records this restart, and tells the followers of it. */
+    if (c->restarts.unled != 0) /* Sending a hello records this restart, and announces it to the followers. */
         js_identity_send_hello(c);
     advise_elected(c);
     js_meta_request_statsz(c);
@@ -148,7 +148,7 @@ bool js_meta_discard(struct js_cluster *c, const struct raft_peers *members)
         return false;
     raft_node_discard(raft_group_node(c->meta.group), members);
     js_restarts_forget(c);
-    js_meetings_end_claim(c);
+    js_meetings_on_leader(c);
     return true;
 }
 

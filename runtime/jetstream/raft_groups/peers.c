@@ -157,8 +157,8 @@ static void warn_of_peer(const struct peer_table *b, slice name)
             LOG_SLICE(name));
 }
 
-/* A group without entries may not know its members yet. */
-static bool is_outsider(const struct js_cluster *c, const struct js_peer *p)
+/* Only a peer outside the meta group counts, and a group without entries may not know its members yet. */
+static bool is_of_other_cluster(const struct js_cluster *c, const struct js_peer *p)
 {
     if (c->meta.group == NULL || slice_eq(p->cluster, c->options.cluster))
         return false;
@@ -178,7 +178,7 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
     peer_event_to_peer(told, env_mono_ns(b->cluster->options.env), &peer);
     peer.reported_at = env_mono_ns(b->cluster->options.env);
     peer.own_clock = env_wall_ns(b->cluster->options.env) - env_mono_ns(b->cluster->options.env);
-    peer.is_outsider = is_outsider(b->cluster, &peer);
+    peer.is_outsider = is_of_other_cluster(b->cluster, &peer);
     struct known *k = find(b, peer.id);
     /* After an allocation failure a server's statistics can lack its usage. The previous ones then hold. */
     bool partial = k != NULL && k->peer.online && k->peer.selectable && peer.jetstream && !peer.selectable &&

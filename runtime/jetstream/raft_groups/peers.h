@@ -21,7 +21,7 @@ raft_id js_peer_id(slice server_name);
 
 /* Bits of the `flags` that a clustered server announces, far above the Go server's. */
 #define JS_PEER_MIDGE \
-    (UINT64_C(1) << 12 | UINT64_C(1) << 17 | UINT64_C(1) << 25) /* A midge sets all three. */
+    (UINT64_C(1) << 12 | UINT64_C(1) << 17 | UINT64_C(1) << 25) /* midge sets all three bits */
 /* The server's monitoring port has a password. */
 #define JS_PEER_HTTP_PASSWORD (UINT64_C(1) << 20)
 #define JS_PEER_TIER          (UINT64_C(1) << 26)
@@ -49,9 +49,9 @@ struct js_peer {
      * dead letters, backoff, MQTT's queues, handovers, reports of erases, and meta entries above
      * META_ENTRY_OLDER_MAX. */
     bool is_midge;
-    bool is_outsider;   /* At its last report it was in another cluster, and no member of the meta group. */
+    bool is_outsider;   /* At its last report the server was in another cluster, outside the meta group. */
     bool has_tier;      /* its configuration has a tier */
-    bool has_open_port; /* It has reported since this process began, and without JS_PEER_HTTP_PASSWORD. */
+    bool has_open_port; /* It has reported to this process that its monitoring port has no password. */
     bool has_clock;
     int64_t clock;     /* The peer's wall clock minus this server's monotonic clock, in ns. */
     int64_t own_clock; /* This server's wall clock minus its monotonic clock, in ns, when `clock` arrived. */

@@ -61,14 +61,14 @@ uint64_t js_restarts_newest(const struct js_cluster *c)
 }
 
 /* Drops `bytes` of the restarts that directly precede the recent ones. */
-static void drop_before_recent(struct js_restarts *r, size_t bytes)
+static void drop_old_restarts(struct js_restarts *r, size_t bytes)
 {
     memmove(r->list + r->len - RECENT - bytes, r->list + r->len - RECENT, RECENT);
     r->len -= bytes;
 }
 
 /* Returns whether every member has entries of this leader's term, and so shares our history. */
-static bool are_all_present(const struct raft *raft, const struct raft_status *s)
+static bool all_members_have_this_term(const struct raft *raft, const struct raft_status *s)
 {
     struct raft_peer_status p;
     uint32_t present = 1;
@@ -77,12 +77,12 @@ static bool are_all_present(const struct raft *raft, const struct raft_status *s
     return present >= s->peers.count;
 }
 
-/* A full list keeps its oldest restarts, which are those around the time when the member has left. */
-static void append_leap(struct js_cluster *c)
+/* A full list of restarts keeps its oldest entries, which date from when an absent member left. */
+static void append_restart(struct js_cluster *c)
 {
     struct js_restarts *r = &c->restarts;
     if (r->len == JS_RESTARTS_MAX)
-        drop_before_recent(r, JS_RESTART_SIZE);
+        drop_old_restarts(r, JS_RESTART_SIZE);
     uint8_t *at = memset(r->list + r->len, 0, JS_RESTART_SIZE);
     put_u64(at + BEFORE, r->leap.before);
     put_u64(at + TERM, r->leap.term);
@@ -92,25 +92,25 @@ static void append_leap(struct js_cluster *c)
     r->len += JS_RESTART_SIZE;
 }
 
-/* A leader compacts its log when it begins to lead, so it looks for the leap before that is committed. */
+/* A leader compacts its log when it begins to lead, so it finds the term's jump before the commit. */
 void js_restarts_record(struct js_cluster *c, const struct raft_status *s)
 {
     struct js_restarts *r = &c->restarts;
     const struct raft *raft = raft_node_raft(raft_group_node(c->meta.group));
     uint64_t before, term;
-    if (s->role == RAFT_LEADER && raft_find_leap(raft, &before, &term))
+    if (s->role == RAFT_LEADER && raft_find_term_jump(raft, &before, &term))
         r->leap = (struct js_leap){before, term, s->term};
     if (!s->leading || raft_term_at(raft, s->commit) != s->term)
         return;
-    js_meetings_end_claim(c);
+    js_meetings_on_leader(c);
     const bool is_new = r->leap.seen_in == s->term && r->leap.term > js_restarts_newest(c);
-    const bool shrinks = r->len > RECENT && are_all_present(raft, s);
+    const bool shrinks = r->len > RECENT && all_members_have_this_term(raft, s);
     if (!is_new && !shrinks && r->unled == 0)
         return;
     if (shrinks)
-        drop_before_recent(r, r->len - RECENT);
+        drop_old_restarts(r, r->len - RECENT);
     if (is_new)
-        append_leap(c);
+        append_restart(c);
     r->unled = 0;
     save(c);
 }
@@ -122,7 +122,7 @@ size_t js_restarts_write(const struct js_cluster *c, uint8_t *out)
     return 1 + c->restarts.len;
 }
 
-/* Returns false if that part of a hello has no list. */
+/* Finds the list of restarts in a hello. Returns false if there is none. */
 static bool read_list(slice part, slice *list)
 {
     const size_t len = part.len > 0 ? (size_t)part.ptr[0] * JS_RESTART_SIZE : 0;
@@ -150,7 +150,7 @@ void js_restarts_follow(struct js_cluster *c, slice part)
     save(c);
 }
 
-uint64_t js_restarts_lowest_after(slice part, uint64_t term)
+uint64_t js_restarts_lowest_clock_after(slice part, uint64_t term)
 {
     slice list;
     uint64_t lowest = UINT64_MAX;
@@ -163,7 +163,7 @@ uint64_t js_restarts_lowest_after(slice part, uint64_t term)
 }
 
 /* A snapshot's term can be too low by up to RAFT_TERM_LEAP, so only a larger overlap counts. */
-static bool contradict(const uint8_t *a, const uint8_t *b)
+static bool restarts_contradict(const uint8_t *a, const uint8_t *b)
 {
     if (get_u64(a + TERM) == get_u64(b + TERM))
         return get_u64(a + MARK) != get_u64(b + MARK) && get_u64(a + MARK) != 0 && get_u64(b + MARK) != 0;
@@ -180,7 +180,7 @@ bool js_restarts_outrank(const struct js_cluster *c, slice part)
     for (size_t i = 0; i < list.len && !outrank; i += JS_RESTART_SIZE) {
         const uint8_t *theirs = list.ptr + i;
         for (size_t k = 0; k < r->len && !outrank; k += JS_RESTART_SIZE)
-            outrank = contradict(r->list + k, theirs) &&
+            outrank = restarts_contradict(r->list + k, theirs) &&
                       get_u64(theirs + LOWEST) <= get_u64(r->list + k + TERM) + RAFT_TERM_LEAP;
     }
     return outrank;

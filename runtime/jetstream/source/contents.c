@@ -10,10 +10,10 @@
 
 #include <midge/headers.h>
 
-/* The reports that must agree after one that did not. Both streams expire messages by their own timers, and
- * each change of the mirror's subscription can cost a get that is under way. */
+/* The number of the origin's reports that must match the mirror after one that did not. Both streams expire
+ * messages by their own timers, and each change of the mirror's subscription can lose a get in flight. */
 #define AGREEMENTS 3
-#define REPORT_AGE (3 * NS_PER_SECOND) /* An older report says nothing about an origin that still sends. */
+#define REPORT_AGE (3 * NS_PER_SECOND) /* An older report of an origin that still sends is void. */
 #define GAPS_MAX   4096                /* The most ranges of removed sequences that one comparison visits. */
 
 struct report {
@@ -56,9 +56,9 @@ static void compare(struct upstream *in, const struct report *origin)
     store_state(store, &st);
     uint64_t first = st.msgs > 0 && origin->first > st.first ? origin->first : 0;
     uint64_t msgs = count_from(store, &st, first);
-    /* The subjects of the hidden messages are not known. */
+    /* The subjects can be compared only if the mirror hides no messages below the origin's first sequence. */
     bool more_subjects = first == 0 && st.num_subjects > origin->subjects;
-    /* The earlier values of keys do not keep a mirror from standing in for an origin that is away. */
+    /* A mirror that only keeps more old values of each key may still serve gets for an absent origin. */
     bool keeps_earlier_values = origin->per_subject > 0 && st.num_subjects == origin->subjects &&
                                 (s->config->max_msgs_per_subject <= 0 ||
                                  (uint64_t)s->config->max_msgs_per_subject > origin->per_subject);

@@ -9,16 +9,16 @@
 
 #include <stdio.h>
 
-#define FORMER_BYTES_MAX 8192 /* of the records of one source, which are up to 300 origins */
+#define FORMER_BYTES_MAX 8192 /* the bytes of one source's records, which are enough for 300 origins */
 #define KEY_MAX          (HASH_LEN + sizeof " = " + RUNS_TEXT_MAX)
 
 /* An origin that is rolled back keeps its identity, so a record's key also says for which backups it holds:
  *
  *   IDENTITY           The origin's first record holds for all.
- *   IDENTITY = RUNS    So does this form of it, but only up to the end of the last common run, if there is
- * one. IDENTITY RUNS      A later record needs a common run. IDENTITY ! MARK    A record after a rollback
- * within one run needs the mark (stream/runs.h). IDENTITY ?         This only notes such a rollback.
- * `copied.latest` is the last mark that was given, or 0.
+ *   IDENTITY = RUNS    The first record, valid only up to the end of the last common server run, if any.
+ *   IDENTITY RUNS      A later record needs a common run.
+ *   IDENTITY ! MARK    A record after a rollback within one run needs that marker (stream/runs.h).
+ *   IDENTITY ?         This only notes such a rollback. `copied.latest` is the last marker, or 0.
  */
 struct former {
     slice key;
@@ -75,9 +75,9 @@ static slice make_key(char text[KEY_MAX], slice identity, const char *kind, slic
                                        kind, (int)rest.len, (const char *)slice_ptr(rest)));
 }
 
-/* Returns the key for what has been copied, or an empty slice if no record may be made. The time of the first
- * record, and of the first with a mark, excludes the messages that have reused its sequences. That of a later
- * one would include lost messages that were never copied. */
+/* Returns the key under which to record the copied range, or an empty slice if no record may be made. The
+ * timestamp in the first record, and in the first with a marker, excludes messages that have reused its
+ * sequences. That in a later record would include lost messages that were never copied. */
 static slice choose_key(const struct upstream *in, slice identity, const struct former *doubt,
                         char text[KEY_MAX])
 {
@@ -94,8 +94,8 @@ static slice choose_key(const struct upstream *in, slice identity, const struct 
     return runs_are_several(runs) ? make_key(text, identity, " = ", runs) : identity;
 }
 
-/* Returns a new mark, or 0 for an origin that stores none. */
-static uint32_t draw_mark(const struct upstream *in)
+/* Returns a new random marker for the origin (stream/runs.h), or 0 for an origin that stores none. */
+static uint32_t new_rollback_marker(const struct upstream *in)
 {
     uint32_t mark = 0;
     if (in->runs.len == 0)
@@ -117,10 +117,10 @@ void former_record(struct upstream *in, slice identity)
     const slice doubt = make_key(doubt_text, identity, " ?", SLICE_EMPTY);
     const bool had_doubt = find_former(in, doubt, &f);
     const slice key = choose_key(in, identity, had_doubt ? &f : NULL, text);
-    /* After a rollback within one run, as of a whole machine, the runs do not tell the histories apart. */
+    /* After a rollback within one server run, as of a whole machine, both histories list the same runs. */
     const bool doubts =
         slice_eq(identity, codec_out_slice(&in->offered)) && (had_doubt || in->check.runs == RUNS_UNKNOWN);
-    in->mark = doubts ? draw_mark(in) : 0;
+    in->mark = doubts ? new_rollback_marker(in) : 0;
     if (key.len == 0 && in->mark == 0)
         return;
     if (key.len > 0)
@@ -144,10 +144,10 @@ bool former_erase(const struct sourcing *s, slice name)
            stream_record(s->options.stream, FACT_FORMER, name, SLICE_EMPTY);
 }
 
-/* Returns the range that the record can improve, or NULL if it does not hold for a backup with these runs and
- * marks. `rest` is its key after the identity. Lowers *last to the end of the common history. */
-static struct copied_range *range_for(struct upstream *in, slice rest, slice runs, slice marks,
-                                      uint64_t *last)
+/* Returns the range to improve, or NULL if it does not hold for a backup with these server runs and markers.
+ * `rest` is its key after the identity. Lowers *last to the end of the common history. */
+static struct copied_range *copied_range_for_record(struct upstream *in, slice rest, slice runs, slice marks,
+                                                    uint64_t *last)
 {
     uint64_t common = UINT64_MAX;
     slice tail = rest;
@@ -169,7 +169,7 @@ void former_note_backup(struct upstream *in, slice identity, uint64_t last, slic
         uint64_t common = last;
         if (!slice_eq(source_take_word(&f.key), identity))
             continue;
-        struct copied_range *best = range_for(in, f.key, runs, marks, &common);
+        struct copied_range *best = copied_range_for_record(in, f.key, runs, marks, &common);
         f.copied.seq = common < f.copied.seq ? common : f.copied.seq;
         if (best != NULL && f.copied.seq > best->seq)
             *best = f.copied;

@@ -62,7 +62,7 @@ void rival_explain(struct upstream *in)
 
 /* Returns true if a deposed leader of this stream may be the consumer's reader. A site that was made from an
  * image of this one has the same identity too. */
-static bool may_be_own(const struct sourcing *s, const struct settings *consumer)
+static bool reader_may_be_this_stream(const struct sourcing *s, const struct settings *consumer)
 {
     char own[HASH_LEN];
     slice owner = js_metadata_get(&consumer->metadata, OWNER_KEY);
@@ -79,7 +79,7 @@ void rival_on_info(struct upstream *in, const struct sourcing_msg *m, int64_t no
     upstream_unsubscribe(in, &in->answers);
     if (!js_document_read(&progress_table, &p, m->data, false, &why))
         return;
-    bool exists = p.name.len > 0, overlaps = may_be_own(s, &p.config);
+    bool exists = p.name.len > 0, overlaps = reader_may_be_this_stream(s, &p.config);
     uint64_t delivered = p.delivered.consumer_seq, acked = p.ack_floor.consumer_seq,
              replies = p.midge_replies;
     js_document_free(&progress_table, &p);
@@ -97,7 +97,7 @@ void rival_on_info(struct upstream *in, const struct sourcing_msg *m, int64_t no
         r->delivered = delivered;
     if (replies < r->replies)
         r->replies = replies;
-    /* One reply may be this upstream's own, to a request from before the refusal. */
+    /* One flow control reply may be this stream's own, so only a second one proves another reader. */
     if (acked <= r->delivered && replies - r->replies < 2)
         return;
     r->yields = in->unrecorded = true;

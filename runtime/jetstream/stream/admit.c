@@ -76,8 +76,8 @@ static uint64_t count_in_flight(const struct inflight *f, slice subject)
     return s == NULL ? 0 : s->msgs;
 }
 
-/* Returns whether a message without room is offered again, because those in flight may only replace stored
- * ones. A fast batch has counted its message, and so cannot wait. */
+/* Returns whether a message that finds no room should wait, because the messages in flight may replace stored
+ * ones and so leave room. A fast batch has counted its message, and so cannot wait. */
 static bool awaits_replacements(const struct incoming *d)
 {
     char text[FAST_REPLY_MAX];
@@ -141,7 +141,7 @@ static enum verdict admit_traced_limits(struct incoming *d)
 }
 
 /* Repeats the checks of size and quota for a message that a counter or a schedule has enlarged. */
-static enum verdict admit_enlarged(struct incoming *d)
+static enum verdict admit_enlarged_message(struct incoming *d)
 {
     const struct stream_message *m = &d->entry->message;
     if (d->hdr.len + d->data.len <= m->hdr.len + m->data.len)
@@ -169,8 +169,9 @@ enum {
     CLIENTS = 16 /* not for a message from a source, a schedule or the stream itself */
 };
 
-/* A rule has two rows where the Go server's order differs between the two paths, because the first refusal is
- * the reply. tests/programs/test_recipes.py checks that any other row for one path says why. */
+/* The rules that admit a message, for the direct and the staged path. The first refusal is the reply, so a
+ * rule has two rows where the Go server's order differs between the paths. tests/programs/test_recipes.py
+ * checks that any other row for only one path says why. */
 static const struct rule {
     enum verdict (*check)(struct incoming *);
     int when;
@@ -198,14 +199,15 @@ static const struct rule {
     {admit_rollup, BOTH | APPLIED | HEADERS},
     /* Checked again, because a counter or schedule changes the headers; direct: rule_size */
     {rule_header_size, STAGED | HEADERS},
-    {admit_enlarged, STAGED | HEADERS}, /* direct: rule_size, and the append reserves the quota */
-    {admit_sequence, STAGED},           /* direct: the store checks it */
-    {admit_limits, STAGED},             /* direct: the store checks them */
-    {admit_last_id, STAGED | HEADERS},  /* direct: rule_expected_last_id */
+    {admit_enlarged_message,
+     STAGED | HEADERS},                /* direct path: rule_size, and the append reserves the quota */
+    {admit_sequence, STAGED},          /* direct: the store checks it */
+    {admit_limits, STAGED},            /* direct: the store checks them */
+    {admit_last_id, STAGED | HEADERS}, /* direct: rule_expected_last_id */
     {rule_counter, DIRECT},
     {rule_size, DIRECT},           /* again, for a counter's new body */
     {rule_server_room, DIRECT},    /* staged: admit_quota */
-    {admit_traced_limits, DIRECT}, /* staged: admit_limits */
+    {admit_traced_limits, DIRECT}, /* the staged path uses admit_limits */
 };
 
 static const struct inflight no_batch;

@@ -20,18 +20,18 @@ static void put_name(struct byte_buf *names, slice name)
     buf_bytes(names, slice_ptr(name), name.len);
 }
 
-bool copies_are_absent(const struct stream *s)
+bool source_consumers_are_absent(const struct stream *s)
 {
     return s->awaited_copies.names.len > 0 || s->awaited_copies.names.failed;
 }
 
-bool copies_are_awaited(const struct stream *s)
+bool source_consumers_are_awaited(const struct stream *s)
 {
-    return copies_are_absent(s) && s->leads;
+    return source_consumers_are_absent(s) && s->leads;
 }
 
-/* Awaits those of the consumers that are absent, and frees their list. */
-static void await_absent(struct stream *s, struct byte_buf due)
+/* Waits for those of the expected consumers that are absent, and frees the list `due`. */
+static void await_absent_consumers(struct stream *s, struct byte_buf due)
 {
     struct awaited_copies *a = &s->awaited_copies;
     struct byte_buf absent = {.failed = due.failed};
@@ -47,12 +47,12 @@ static void await_absent(struct stream *s, struct byte_buf due)
 
 static void release_if_complete(struct stream *s, bool was_awaiting)
 {
-    if (was_awaiting && !copies_are_awaited(s) && s->config.retention != RETENTION_LIMITS)
+    if (was_awaiting && !source_consumers_are_awaited(s) && s->config.retention != RETENTION_LIMITS)
         retention_sweep(s, 1);
 }
 
-/* Under limits retention a mirror or source has direct consumers named NAME-RANDOM, and next requests NAME.
- * They show an external one, which may have refused the messages that they have delivered. */
+/* Under limits retention, external mirrors and sources use direct consumers named NAME-RANDOM, and will next
+ * request the durable NAME. They may have refused messages that the direct consumers delivered. */
 static void list_direct_consumers(const struct consumer_registry *m, struct byte_buf *due)
 {
     for (size_t i = 0; m->internal > 0 && i < m->count; i++) {
@@ -67,16 +67,16 @@ void awaited_copies_check(struct stream *s)
 {
     struct awaited_copies *a = &s->awaited_copies;
     struct byte_buf due = {0};
-    bool was_awaiting = copies_are_awaited(s);
+    bool was_awaiting = source_consumers_are_awaited(s);
     if (a->list != NULL && s->config.retention != RETENTION_LIMITS) {
         a->list(a->ctx, &due);
         list_direct_consumers(&s->consumer_registry, &due);
     }
-    await_absent(s, due);
+    await_absent_consumers(s, due);
     release_if_complete(s, was_awaiting);
 }
 
-void stream_await_copies(struct stream *s, stream_copies_fn *list, void *ctx)
+void stream_await_source_consumers(struct stream *s, stream_copies_fn *list, void *ctx)
 {
     s->awaited_copies.list = list;
     s->awaited_copies.ctx = ctx;
@@ -85,7 +85,7 @@ void stream_await_copies(struct stream *s, stream_copies_fn *list, void *ctx)
 
 void awaited_copies_turn(struct stream *s, int64_t now)
 {
-    if (!copies_are_awaited(s) || now < s->awaited_copies.check_at)
+    if (!source_consumers_are_awaited(s) || now < s->awaited_copies.check_at)
         return;
     s->awaited_copies.check_at = now + NS_PER_SECOND;
     awaited_copies_check(s);
@@ -94,21 +94,21 @@ void awaited_copies_turn(struct stream *s, int64_t now)
 void awaited_copies_note(struct stream *s, const struct consumer_config *c)
 {
     struct awaited_copies *a = &s->awaited_copies;
-    bool was_awaiting = copies_are_awaited(s);
-    if (!copies_are_absent(s))
+    bool was_awaiting = source_consumers_are_awaited(s);
+    if (!source_consumers_are_absent(s))
         return;
     /* The name of a probe is that of the durable consumer, an underscore and a random suffix. */
     const uint8_t *end = consumer_is_probe(c) ? memrchr(slice_ptr(c->name), '_', c->name.len) : NULL;
     slice name = end != NULL ? slice_first(c->name, (size_t)(end - c->name.ptr)) : c->durable_name;
     if (!has_name(&a->names, name))
         return;
-    if (a->stopped.failed) /* The mirrors probe again. */
+    if (a->stopped.failed) /* After an allocation failure the list is refilled by the mirrors' next probes. */
         buf_free(&a->stopped);
     if (end != NULL && js_metadata_get(&c->metadata, STOPPED_KEY).len > 0)
         put_name(&a->stopped, name);
     struct byte_buf due = a->names;
     a->names = (struct byte_buf){0};
-    await_absent(s, due);
+    await_absent_consumers(s, due);
     release_if_complete(s, was_awaiting);
 }
 

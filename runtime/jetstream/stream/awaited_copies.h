@@ -10,31 +10,30 @@
 
 #include "jetstream/stream/stream.h"
 
-/* Appends the names of the consumers that are due, each after its length. */
+/* Appends the names of the consumers that mirrors and sources will create, each after its length. */
 typedef void stream_copies_fn(void *ctx, struct byte_buf *names);
 
 struct awaited_copies {
     stream_copies_fn *list; /* or NULL */
     void *ctx;
-    struct byte_buf names;   /* the consumers that are due and absent, in the form of `list` */
-    struct byte_buf stopped; /* likewise, those of the mirrors that have stopped */
+    struct byte_buf names;   /* the expected consumers that are absent, in the form that `list` writes */
+    struct byte_buf stopped; /* the consumers of mirrors that have stopped, in the same form */
     int64_t check_at;
 };
 
-/* Sets the function that the stream asks, and asks it. `ctx` must outlive the stream. */
-void stream_await_copies(struct stream *, stream_copies_fn *, void *ctx);
+/* Sets and calls the function that lists mirrors' and sources' consumers. `ctx` must outlive the stream. */
+void stream_await_source_consumers(struct stream *, stream_copies_fn *, void *ctx);
 
 /* ---- for the stream's own files ---- */
 
-/* Returns true if a consumer that is due has not joined this replica. */
-bool copies_are_absent(const struct stream *);
-/* Returns true if this replica leads, and has to keep its messages. */
-bool copies_are_awaited(const struct stream *);
-/* Asks which consumers are due. */
+/* Returns true if the consumer of a mirror or source is expected, and has not joined this replica. */
+bool source_consumers_are_absent(const struct stream *);
+/* Returns true if this replica leads, and must keep its messages for such an absent consumer. */
+bool source_consumers_are_awaited(const struct stream *);
+/* Lists again which consumers of mirrors and sources are expected. */
 void awaited_copies_check(struct stream *);
-/* Asks again once a second while any is due, because its stream may be gone. Call it in each turn. */
+/* Repeats awaited_copies_check each second, because a mirror or source may go. Call it in each turn. */
 void awaited_copies_turn(struct stream *, int64_t now);
-/* Notes a consumer that has joined. */
 void awaited_copies_note(struct stream *, const struct consumer_config *);
 void awaited_copies_free(struct awaited_copies *);
 

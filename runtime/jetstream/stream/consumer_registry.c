@@ -165,7 +165,8 @@ bool stream_may_lack_consumers(const struct stream *s)
 {
     const struct consumer_registry *m = &s->consumer_registry;
     return s->config.retention == RETENTION_INTEREST &&
-           (m->migrating || m->unopened[0] != '\0' || absent_awaits_assignments(s) || copies_are_awaited(s));
+           (m->migrating || m->unopened[0] != '\0' || absent_awaits_assignments(s) ||
+            source_consumers_are_awaited(s));
 }
 
 struct stream_consumer *stream_consumer_join(struct stream *s, const struct consumer_config *config,
@@ -248,7 +249,7 @@ void stream_consumer_leave(struct stream *s, struct stream_consumer *who, bool d
         absent_note_consumer(s, who->config, true);
     m->count--;
     memmove(&m->list[at], &m->list[at + 1], (m->count - at) * sizeof(struct stream_consumer *));
-    /* In a work queue, the consumer of a mirror or source may have retained jobs that are finished. */
+    /* In a work queue, a mirror's or source's consumer may have kept finished messages. */
     bool kept_jobs = consumer_is_copier(who->config) && s->config.retention == RETENTION_WORKQUEUE;
     free(who);
     if (deleted && (s->config.retention == RETENTION_INTEREST || kept_jobs))
@@ -429,8 +430,8 @@ static void report_removed(struct stream *s, int64_t now)
     bool many = m->many_gone, all_evicted = !m->some_requested;
     m->gone = (struct byte_buf){0};
     m->many_gone = m->some_requested = false;
-    /* A bulk removal covers the queued ones. If a request has a part in it, the evictions are still reported
-     * singly, because consumers count them as missed. */
+    /* One bulk removal can cover all queued removals. If a client's request caused some, the evictions are
+     * still reported singly, because consumers count them as missed. */
     while ((!many || (!all_evicted && !gone.failed)) && reader_left(&r) > 0) {
         struct removal one = {take_u64(&r), now};
         s->view.evicted = take_u8(&r) != 0;
@@ -454,7 +455,7 @@ void registry_report_purge(struct stream *s, struct purge_report report, int64_t
     const struct consumer_registry *m = &s->consumer_registry;
     if (m->holder != NULL) {
         m->holder->removed(m->holder, 0, SLICE_EMPTY);
-        m->holder->removal_mark = UINT64_MAX; /* A purge that has succeeded so far sets its own. */
+        m->holder->removal_mark = UINT64_MAX; /* A purge that has not failed sets the mark itself. */
     }
     if (m->gone.len > 0 || m->many_gone)
         report.list = NULL;

@@ -27,8 +27,8 @@ struct stream_consumer {
     uint64_t quiet_from;
     struct stream_consumer *next_new; /* the next consumer that has new matches */
     struct stream_consumer *next_with_dead_letters;
-    bool spares_jobs; /* It has dead letters, and max_age waits for them (jobs.h). */
-    bool stops_keys;  /* With dead letters: midge.stop_key. */
+    bool spares_jobs; /* The consumer has dead letters, and max_age waits for them (jobs.h). */
+    bool stops_keys;  /* The consumer has dead letters and midge.stop_key. */
 };
 
 static inline bool consumer_is_copier(const struct consumer_config *c)
@@ -55,8 +55,8 @@ struct consumer_registry {
     /* The name of a stored consumer that could not be opened; "*": several or unknown ones; empty: none. */
     char unopened[256];
     unsigned holds;       /* see stream_hold_retention */
-    unsigned leases;      /* see stream_lease_take */
-    uint64_t lease_token; /* The token of those leases. It changes when they lapse. */
+    unsigned leases;      /* the number of backup leases; see stream_lease_take */
+    uint64_t lease_token; /* Identifies the current backup leases. It changes when they lapse. */
     /* What this leader has last proposed as FACT_LEASED. */
     enum { LEASED_UNPROPOSED, LEASED_NO, LEASED_YES } proposed_leased;
     bool migrating; /* see stream_set_migrating */
@@ -118,7 +118,7 @@ void registry_purged(struct stream *, const struct stream_purged *, int64_t now)
 void registry_retention_changed(struct stream *);
 /* Notifies all consumers that the store now ends at `last`. */
 void registry_rewound(struct stream *, uint64_t last, int64_t now);
-/* Makes all leases lapse. */
+/* Makes all backup leases lapse. */
 void retention_end_leases(struct consumer_registry *);
 /* Takes one bounded step of retention. Returns true if more work is ready. */
 bool retention_step(struct stream *);

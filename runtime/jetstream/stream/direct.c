@@ -61,7 +61,7 @@ struct direct_get {
     struct long_task task;
     struct stream *stream;
     struct get_request request;
-    struct permissions *denials; /* denials.h, or NULL */
+    struct permissions *denials; /* the deny entries in the request (denials.h), or NULL */
     enum step step;
     /* A reply is queued until its data is durable, so all later replies must be queued after it. */
     bool queued;

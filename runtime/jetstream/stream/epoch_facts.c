@@ -32,7 +32,7 @@ void stream_epochs_begin(struct stream *s, uint64_t term, uint64_t index)
     size_t n = put_uv(value, (uint64_t)all->group);
     n += put_uv(value + n, term);
     n += put_uv(value + n, index);
-    /* Under a wrong clock, two histories can reach the same term. This number tells their runs apart. */
+    /* Under a wrong clock, two histories can reach the same term. A random number tells their runs apart. */
     n += put_uv(value + n, (uint32_t)hash_fold(s->facts.index.seed, FACT_EPOCH));
     n += put_uv(value + n, all->opened_term > 0 && all->newest > all->opened_term + RAFT_TERM_LEAP);
     (void)stream_record(s, FACT_EPOCH, slice_make(&oldest, 1), slice_make(value, n));
@@ -47,7 +47,7 @@ void stream_epochs_apply_fact(struct stream *s, const struct fact *f)
     struct byte_reader r = byte_reader_of(f->value);
     uint64_t group = take_uv(&r), term = take_uv(&r), index = take_uv(&r);
     bool valid = !r.bad && group == (uint64_t)all->group && term <= RAFT_NUMBER_MAX;
-    (void)take_uv(&r); /* Earlier releases have written neither the run's number nor the flag. */
+    (void)take_uv(&r); /* Earlier releases wrote neither the server run's number nor the flag. */
     const bool continues = take_uv(&r) == 1 && !r.bad;
     all->slots[f->name.ptr[0]] = (struct stream_epoch){valid ? term : 0, index, f->as_of, continues};
     all->newest = 0;

@@ -73,14 +73,14 @@ static bool store_marker(struct stream *s, slice subject, int64_t now)
     return !refused;
 }
 
-/* Which other messages the subject of a queued expired message may have. */
+/* Which other messages may remain on the subject of an expired message that is queued for removal. */
 enum survivors {
     SURVIVORS_NONE,
-    SURVIVORS_NEWER, /* An update of the limits has queued the message in an earlier turn. */
-    SURVIVORS_ANY,   /* Older ones may be spared (jobs.h). */
+    SURVIVORS_NEWER, /* Newer ones, because an update of the limits queued the message in an earlier turn. */
+    SURVIVORS_ANY,   /* Older ones too, because max_age may wait for their dead letters (jobs.h). */
 };
 
-static bool ends_subject(struct stream *s, slice subject, uint64_t seq, enum survivors survivors)
+static bool is_last_of_subject(struct stream *s, slice subject, uint64_t seq, enum survivors survivors)
 {
     struct store_subject_state st;
     return survivors == SURVIVORS_NONE || (store_subject_state(s->store, subject, &st) == STORE_OK &&
@@ -112,7 +112,7 @@ static void handle_expired(struct stream *s, enum survivors survivors, int64_t n
             .kind = STREAM_REMOVE, .sourced = true, .seq = seq, .ts = stream_wall(s, now)};
         /* A marker would follow a write that is in flight, and its rollup would remove the new value. */
         marker = marker && inflight_find(&s->inflight, subject) == NULL &&
-                 ends_subject(s, subject, seq, survivors);
+                 is_last_of_subject(s, subject, seq, survivors);
         /* Limits precede a rollup, so in a full stream the marker would be refused or evict another message.
          */
         bool removed = marker && lacks_room_for_marker(s, subject) && stream_submit(s, &gone, now);
@@ -140,7 +140,7 @@ bool expire(struct stream *s, size_t budget, int64_t now)
         s->expire_at = wall + NS_PER_SECOND;
         return false;
     }
-    jobs_begin_pass(s, now);
+    jobs_begin_scan(s, now);
     if (!policy_expires_by_clock(s))
         return false;
     if (s->expired.len > 0)
@@ -157,10 +157,10 @@ bool expire(struct stream *s, size_t budget, int64_t now)
 #define FUTURE_MARGIN (10 * NS_PER_SECOND) /* The clocks of a cluster may differ by that much. */
 #define FUTURE_STEP   2048                 /* The most messages that one call removes. */
 
-/* Finds a message that follows the first ones whose timestamps are after `future`, and its own is not.
- * Returns false if there is none, or the store has to read first. */
-static bool find_witness(struct stream *s, const struct store_state *st, int64_t future,
-                         struct store_msg *found)
+/* Finds a message whose timestamp is not after `future`, but that follows the stream's first messages, whose
+ * timestamps are. Returns false if there is none, or the store has to read first. */
+static bool find_message_after_future_stamps(struct stream *s, const struct store_state *st, int64_t future,
+                                             struct store_msg *found)
 {
     struct store_msg m;
     *found = (struct store_msg){0};
@@ -180,7 +180,7 @@ static bool find_witness(struct stream *s, const struct store_state *st, int64_t
 }
 
 /* A message is at least as old as every later one, whatever its timestamp says. So those with timestamps in
- * the future expire with the next message that has none. */
+ * the future expire with the next message whose timestamp is not in the future. */
 int64_t expire_future_stamps(struct stream *s, int64_t now)
 {
     const struct store_limits *l = &s->policy.current.limits;
@@ -195,7 +195,8 @@ int64_t expire_future_stamps(struct stream *s, int64_t now)
     if (now < s->future_at)
         return s->future_at;
     s->future_at = now + NS_PER_SECOND;
-    if (!stream_may_expire(s) || !find_witness(s, &st, future, &witness) || witness.ts > wall - l->max_age_ns)
+    if (!stream_may_expire(s) || !find_message_after_future_stamps(s, &st, future, &witness) ||
+        witness.ts > wall - l->max_age_ns)
         return s->future_at;
     const uint64_t spared = jobs_spared_from(s);
     for (unsigned n = 0;

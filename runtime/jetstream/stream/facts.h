@@ -18,13 +18,13 @@ enum fact_kind {
     FACT_ATTACHMENT = 'A', /* Named by source: where its consumer on the origin began. */
     FACT_ORIGIN = 'O',     /* the identity of a mirror's origin */
     FACT_MIRRORING = 'M',  /* a mirror's durable consumer on its origin */
-    FACT_STANDING = 'N',   /* how a mirror compares with its origin, and whether that replies */
+    FACT_STANDING = 'N',   /* how a mirror compares with its origin, and whether the origin replies */
     /* Named by stream identity: the last sequence of the stream that a backup was taken from. */
     FACT_ANCESTOR = 'I',
     /* Named by source: what the source has copied from origins that have been replaced since. */
     FACT_FORMER = 'F',
-    FACT_RUNS = 'U',     /* the stream's runs (runs.h); named by source: those of its origin */
-    FACT_MARKS = 'K',    /* the marks that sources have given the stream (runs.h) */
+    FACT_RUNS = 'U',     /* the stream's server runs (runs.h); named by source: those of its origin */
+    FACT_MARKS = 'K',    /* the rollback markers that sources have given the stream (runs.h) */
     FACT_AWAITED = 'C',  /* the digest of the consumers' filters at a backup, and its last sequence */
     FACT_SCHEDULE = 'S', /* Named by subject: when its schedule fires next, or that it was cancelled. */
     /* Named by sequence: the consumer and the subject of a redriven message (redriven_copies.h). */
@@ -37,9 +37,9 @@ enum fact_kind {
     FACT_ERASED = 'X',
     FACT_LEASED = 'L',   /* The leader postpones removals for a backup (stream_lease_take). */
     FACT_UNCOPIED = 'Q', /* The first message whose copy $MQTT_msgs may lack (mqtt/stream/republish.c). */
-    /* $MQTT_msgs has these for responses through service imports (mqtt/node/forward_responses.c). */
+    /* $MQTT_msgs has two facts for responses through service imports (mqtt/node/forward_responses.c). */
     FACT_REPLY_SECRET = 'Y',
-    FACT_DEADLINE = 'D', /* Named by account and request: until when the next response passes. */
+    FACT_DEADLINE = 'D', /* Named by account and request: the deadline of the next response. */
     /* Named by a durable consumer with mem_storage: whether a restart has ended it, and its filters. */
     FACT_VOLATILE = 'v',
     FACT_LAST_ID = 'l',    /* the ID of the message `as_of` */

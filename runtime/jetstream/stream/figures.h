@@ -11,7 +11,6 @@ struct stream_figures {
     uint64_t consumers, refused_copies;
 };
 
-/* Returns what stream_state_write shows. */
 struct stream_figures stream_figures_of(struct stream *);
 /* Returns the number of messages that match the filter. If the store would have to read its blocks for
  * that, it returns the number of all messages. */

@@ -57,7 +57,7 @@ bool stream_knows_positions(const struct stream *);
 #define STREAM_HISTORY_IDS_MAX 500000
 /* The facts travel as the identity of a source with this name, which other servers ignore. */
 #define STREAM_FACTS_SOURCE SLICE_LIT("$midge.facts")
-/* So does the duplicate window in a backup. */
+/* The name under which a backup's sources.db holds the duplicate window. */
 #define STREAM_IDS_SOURCE SLICE_LIT("$midge.ids")
 
 /* Appends the last message id and the duplicate window. That includes the ids of stored messages, which a

@@ -267,7 +267,7 @@ void history_log_turn(struct stream *s)
         store_notes_flush(s->history.store);
 }
 
-/* Returns true if the notes show nothing of a message, as in a stream whose messages have no headers. */
+/* Returns true if the history holds only the list of server runs, and so no ID or subject of a message. */
 static bool has_only_runs(const struct stream *s)
 {
     return status_of(s).state == NOTES_OPEN && !s->history.has_noted_text && s->ids.count == 0;

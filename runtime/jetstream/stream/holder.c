@@ -27,7 +27,7 @@ bool stream_is_releasing(const struct stream *s)
 bool stream_removal_may_fail(const struct stream *s)
 {
     struct store_progress p;
-    if (is_replicated(s)) /* The log repeats a removal that has been applied. */
+    if (is_replicated(s)) /* A replicated removal cannot be undone, because the Raft log repeats it. */
         return false;
     if (s->purges != NULL || s->removal != NULL || s->postponed_removals > 0)
         return true;
@@ -45,7 +45,7 @@ bool stream_knows_id(const struct stream *s, slice id)
     return seq != 0 && seq <= stream_visible(s);
 }
 
-uint64_t stream_aging_ids_end(const struct stream *s)
+uint64_t stream_last_expiring_id_seq(const struct stream *s)
 {
     const size_t newer = lasting_ids(s) / 2;
     return s->ids.count > newer ? msg_ids_seq_at(&s->ids, s->ids.count - newer - 1) : 0;

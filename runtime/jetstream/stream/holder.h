@@ -47,9 +47,9 @@ bool stream_is_releasing(const struct stream *);
 bool stream_removal_may_fail(const struct stream *);
 /* Returns whether a message with this Nats-Msg-Id is durable, and its ID is still known. */
 bool stream_knows_id(const struct stream *, slice id);
-/* Returns the sequence up to which the IDs are on their way out, because half of the lasting ones are newer,
- * or 0. */
-uint64_t stream_aging_ids_end(const struct stream *);
+/* Returns the sequence up to which message IDs will soon be forgotten, because half of the IDs that the
+ * stream keeps are newer, or 0. */
+uint64_t stream_last_expiring_id_seq(const struct stream *);
 /* Stores or proposes a message of the holder, whatever the quotas say. Returns false if that failed. */
 bool stream_store_own(struct stream *, slice subject, slice data, int64_t now);
 /* Removes a message, or proposes that. Returns false if that failed. */

@@ -3,8 +3,8 @@
 #include "base/turn_work.h"
 #include "store/msg_ttl.h"
 
-#define PASS_STEP 256 /* Messages that one step looks at. */
-/* Each pass reads all overdue jobs again, so the pause before the next one grows with their number. */
+#define PASS_STEP 256 /* The most messages that one step of a scan examines. */
+/* Each scan reads all overdue jobs again, so the pause before the next scan grows with their number. */
 #define REST_MIN     (200 * (NS_PER_SECOND / 1000))
 #define REST_PER_JOB (20 * (NS_PER_SECOND / 1000000))
 
@@ -72,22 +72,22 @@ bool jobs_hide_messages(const struct stream *s, int64_t now)
     return !s->jobs.knows_consumers && !is_replicated(s) && has_overdue_message(s, now);
 }
 
-/* ---- passes ---- */
+/* ---- scans of overdue messages ---- */
 
 struct unread_search {
     const struct stream *stream;
     uint64_t seq;
 };
 
-static bool does_not_await(void *ctx, void *who)
+static bool consumer_does_not_need_message(void *ctx, void *who)
 {
     const struct unread_search *search = ctx;
     const struct stream_consumer *c = who;
     return !c->spares_jobs || search->seq < first_unread(search->stream, c);
 }
 
-/* A message that only stops its key has its whole dead letter, and is not spared. */
-static bool is_spared(const struct stream *s, const struct store_msg *m)
+/* A message that only blocks its key has its whole dead letter already, so max_age may remove it. */
+static bool must_keep_for_dead_letter(const struct stream *s, const struct store_msg *m)
 {
     for (const struct stream_consumer *c = s->consumer_registry.with_dead_letters; c != NULL;
          c = c->next_with_dead_letters) {
@@ -97,25 +97,25 @@ static bool is_spared(const struct stream *s, const struct store_msg *m)
                           remarks_get(&state->remarks, REMARK_REASON, m->seq).text.len > 0))
             return true;
     }
-    return !filter_index_each(s->consumer_registry.filters, m->subject, does_not_await,
+    return !filter_index_each(s->consumer_registry.filters, m->subject, consumer_does_not_need_message,
                               &(struct unread_search){s, m->seq});
 }
 
-bool stream_spares_job(const struct stream *s, const struct store_msg *m)
+bool stream_keeps_for_dead_letter(const struct stream *s, const struct store_msg *m)
 {
-    return s->jobs.are_spared && is_spared(s, m);
+    return s->jobs.are_spared && must_keep_for_dead_letter(s, m);
 }
 
-static bool may_pass(const struct stream *s)
+static bool may_scan(const struct stream *s)
 {
     return s->leads && s->jobs.are_spared && s->policy.current.limits.max_age_ns > 0 &&
            !s->policy.suspended && !s->rewound && !may_lack_consumers(s);
 }
 
-void jobs_begin_pass(struct stream *s, int64_t now)
+void jobs_begin_scan(struct stream *s, int64_t now)
 {
     struct stream_jobs *j = &s->jobs;
-    if (j->pass_at != 0 || now < j->rest_until || !may_pass(s) || !has_overdue_message(s, now))
+    if (j->pass_at != 0 || now < j->rest_until || !may_scan(s) || !has_overdue_message(s, now))
         return;
     uint64_t from = jobs_spared_from(s);
     j->pass_at = from != UINT64_MAX ? from : 0;
@@ -132,7 +132,7 @@ bool jobs_pass_step(struct stream *s, size_t, int64_t now)
     const struct store_limits *limits = &s->policy.current.limits;
     struct store_msg m[PASS_STEP];
     size_t count = 0, at = 0;
-    if (j->pass_at == 0 || !may_pass(s) || !stream_may_expire(s)) {
+    if (j->pass_at == 0 || !may_scan(s) || !stream_may_expire(s)) {
         j->pass_at = 0;
         return false;
     }
@@ -140,14 +140,14 @@ bool jobs_pass_step(struct stream *s, size_t, int64_t now)
     for (; at < count && time_after(m[at].ts, limits->max_age_ns) <= stream_wall(s, now); at++) {
         if (msg_outlives_max_age(m[at].hdr, limits->allow_ttl, limits->marker_ttl_ns > 0))
             continue;
-        if (!is_spared(s, &m[at]))
+        if (!must_keep_for_dead_letter(s, &m[at]))
             on_expired(s, &m[at], STORE_EXPIRED_AGE, limits->marker_ttl_ns > 0);
         else if (j->counting.count++ == 0)
             j->counting = (struct overdue_jobs){1, m[at].seq, time_after(m[at].ts, limits->max_age_ns)};
     }
     expiry_remove_among_spared(s, now);
-    /* After STORE_AGAIN the pass continues when the block has been read. The next pass repeats a failed read.
-     */
+    /* After STORE_AGAIN the scan continues when the block has been read. The next scan repeats a failed
+     * read. */
     if (at == count && (rc == STORE_OK || rc == STORE_AGAIN))
         return rc == STORE_OK;
     j->pass_at = 0;
@@ -160,5 +160,5 @@ struct overdue_jobs stream_overdue_jobs(const struct stream *s)
 {
     struct store_state st;
     store_state(s->store, &st);
-    return may_pass(s) && st.first <= s->jobs.overdue.first ? s->jobs.overdue : (struct overdue_jobs){0};
+    return may_scan(s) && st.first <= s->jobs.overdue.first ? s->jobs.overdue : (struct overdue_jobs){0};
 }

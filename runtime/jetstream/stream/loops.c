@@ -14,8 +14,8 @@
 
 #define PATH_HEADER "Midge-Path"
 #define MARK_LEN    8
-/* How often a stream stores a message with the same mark. The second time can be a refill from its own copy.
- */
+/* How often a stream stores a message whose Midge-Path header already names it. The second time can be a
+ * refill from its own mirror. */
 #define PATH_ROUNDS 2
 #define PATH_HOPS   64 /* The longest path, for a circle in which the subject keeps changing. */
 
@@ -56,8 +56,8 @@ bool loop_ends_republish(struct stream *s, const struct stream_message *m, int64
     return true;
 }
 
-/* The mark names this stream and the subject. Streams of several sites can agree in their names, and a stream
- * that is created again can get its predecessor's messages back. */
+/* Writes this stream's entry for the Midge-Path header, which names the stream and the subject. Streams of
+ * several sites can share a name, and a stream created again can get its predecessor's messages back. */
 static void mark_of(const struct stream *s, slice subject, char mark[MARK_LEN + 1])
 {
     const slice parts[] = {codec_out_slice(&s->domain), codec_out_slice(&s->account), s->config.name,
@@ -85,7 +85,7 @@ bool loop_extend_path(struct stream *s, const struct stream_message *m, struct c
     memcpy(text, slice_ptr(path), path.len);
     memcpy(text + path.len, mark, MARK_LEN);
     codec_headers_set_unchecked(hdr, m->hdr, SLICE_LIT(PATH_HEADER), slice_make(text, path.len + MARK_LEN));
-    /* The mark must not cost a message that would fit without it. */
+    /* The entry is left out if it would make the message exceed max_msg_size. */
     if (codec_out_ok(hdr) && s->config.max_msg_size > 0 &&
         hdr->len + m->data.len > (size_t)s->config.max_msg_size)
         hdr->len = 0;

@@ -11,8 +11,8 @@
 /* Returns true and warns if the stream has republished this message too often to do so again. */
 bool loop_ends_republish(struct stream *, const struct stream_message *, int64_t now);
 /* Returns false and warns if the stream has stored this copy too often. Otherwise writes the message's
- * headers with the stream's mark into the empty `hdr`, unless they would exceed max_msg_size. The caller
- * checks `hdr` for an allocation failure. */
+ * headers with the stream's entry in Midge-Path into the empty `hdr`, unless they would exceed max_msg_size.
+ * The caller checks `hdr` for an allocation failure. */
 bool loop_extend_path(struct stream *, const struct stream_message *, struct codec_out *hdr, int64_t now);
 /* Works like loop_extend_path for the delivery of a push consumer. Any other publish begins a new path, so
  * its headers are written without the old one, if it has one. */

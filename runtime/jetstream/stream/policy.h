@@ -26,7 +26,7 @@ struct stream_policy {
 /* Extracts the policy from a configuration. */
 struct stream_policy stream_policy_of(const struct stream_config *);
 
-/* Returns `rollups` of that policy, which each publish with headers needs. */
+/* Returns whether the configuration allows rollups, which each publish with headers must check. */
 static inline bool stream_allows_rollups(const struct stream_config *c)
 {
     return c->allow_rollup_hdrs && !c->deny_purge;
@@ -79,15 +79,15 @@ void stream_set_migrating(struct stream *, bool migrating);
 /* Postpones the removals of interest retention. Calls nest: the removals resume when each call with `on` true
  * has been matched by one with `on` false. */
 void stream_hold_retention(struct stream *, bool on);
-/* A lease postpones the removals of both kinds of retention for a backup, and stream_lease_take returns its
- * token. All leases lapse at a change of leader, and when the messages that they keep could make a limit
- * remove others, or refuse a subject. A lease that has lapsed may still be released. */
+/* A lease postpones the removals by interest and work queue retention for a backup, and stream_lease_take
+ * returns its token. All leases lapse at a change of leader, and when the messages that they keep could make
+ * a limit remove others, or refuse a subject. A lease that has lapsed may still be released. */
 uint64_t stream_lease_take(struct stream *);
 bool stream_lease_holds(const struct stream *, uint64_t token);
 void stream_lease_release(struct stream *, uint64_t token);
 /* Returns true while a replicated stream has, or has yet to get, an acknowledged message that its leader is
  * going to remove because no consumer needs it. */
-bool stream_owes_removal(struct stream *, uint64_t seq);
+bool stream_will_remove_acked(struct stream *, uint64_t seq);
 /* Returns true for a work queue with a mirror or source, where a job can wait for several consumers. */
 bool stream_is_copied_queue(const struct stream *);
 /* Returns true for an interest stream that may have consumers which are not registered on this server. */

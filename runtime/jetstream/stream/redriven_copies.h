@@ -13,17 +13,17 @@
 
 struct incoming;
 
-/* Records the message if it is a copy. Returns false on allocation failure. */
+/* Records the message if a redrive has stored it. Returns false on allocation failure. */
 bool copies_note(struct incoming *);
-/* Returns the consumer that a message is for, or an empty slice if it is no copy. */
+/* Returns the consumer for which a redrive has stored the message, or an empty slice for any other. */
 slice copies_addressee(const struct stream *, uint64_t seq);
 /* Implements consumer_stream.each_copy. */
 bool copies_each(void *stream, uint64_t first, uint64_t last, consumer_copy_fn *, void *ctx);
-/* Returns true for the fact of a copy that has left the stream. */
+/* Returns true for the FACT_REDRIVEN of a message that has left the stream. */
 bool copies_fact_is_obsolete(struct stream *, const struct fact *);
-/* Does what store_load_last does, as if the stream had no copies. */
+/* Works like store_load_last, as if the stream had no redriven messages. */
 enum store_rc copies_load_last(struct stream *, slice filter, struct store_msg *);
-/* Does the same for store_last_msgs. */
+/* Works like store_last_msgs, as if the stream had no redriven messages. */
 enum store_rc copies_last_msgs(struct stream *, struct store_filter, uint64_t min_seq, uint64_t max_seq,
                                size_t allowed, store_msg_fn fn, void *ctx, uint64_t *total);
 

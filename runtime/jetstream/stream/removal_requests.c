@@ -59,7 +59,7 @@ static void fail(struct removal_request *r, const struct js_failure *why, uint64
                    (int)s->config.name.len, (const char *)s->config.name.ptr);
     r->is_postponed = true;
     s->postponed_removals++;
-    stream_wake(s, STREAM_NOW); /* The turn schedules the maintenance. */
+    stream_wake(s, STREAM_NOW); /* The next turn schedules the maintenance that repeats the request. */
 }
 
 static void on_durable(void *request, const struct js_failure *why, uint64_t count)
@@ -73,7 +73,7 @@ static void on_durable(void *request, const struct js_failure *why, uint64_t cou
 void removals_repeat(struct stream *s, int64_t now)
 {
     struct removal_request *due = NULL;
-    /* An attempt can end other requests, so the walk must not hold one. */
+    /* An attempt can end other requests, so the loop must not keep a pointer to one. */
     for (struct removal_request *r = s->removal_requests, *next; s->postponed_removals > 0; r = next) {
         next = r->next;
         if (!r->is_postponed)
@@ -99,7 +99,7 @@ void removals_rewound(struct stream *s, uint64_t last)
         r->through = r->through < last ? r->through : last;
 }
 
-/* Recovers from an earlier failure, so that its error is not taken for one of the attempt. */
+/* Recovers from an earlier failure, so that its error is not attributed to this attempt. */
 static enum store_rc prepare_attempt(struct removal_request *r, int64_t now)
 {
     struct stream *s = r->stream;
@@ -128,10 +128,10 @@ struct purge {
     struct purge *next;
     struct store_cursor cursor;
     uint64_t asked_below, asked_keep;
-    uint64_t below, keep;   /* those of the present attempt */
-    uint64_t msgs, last;    /* the stream's state when that attempt began */
-    uint64_t purged_before; /* by earlier attempts */
-    uint64_t purged_now;    /* by the attempt that has ended last, of which a rollback may undo some */
+    uint64_t below, keep;   /* the bounds of the present attempt */
+    uint64_t msgs, last;    /* the stream's state when the present attempt began */
+    uint64_t purged_before; /* the messages that earlier attempts have purged */
+    uint64_t purged_now;    /* the messages that the last attempt has purged, which a rollback may restore */
     struct purge_list list; /* what the present step has removed */
     bool unlisted;          /* the store has changed in a way that the list does not show */
     size_t filter_len;
@@ -199,8 +199,8 @@ static void end_attempt(struct stream *s, struct purge *p, enum store_rc rc, int
     }
 }
 
-/* Adds those removals of the last attempt to the count that no rollback has undone. The store does not tell
- * which they are, so the stream's other removals meanwhile can pass for them. */
+/* Adds the removals of the last attempt that no rollback has undone to the count. The store does not say
+ * which they are, so the stream's other removals meanwhile may be counted too. */
 static void count_last_attempt(struct purge *p, const struct store_state *st)
 {
     const int64_t gone = (int64_t)(p->msgs - st->msgs) + (int64_t)(st->last - p->last);
@@ -211,9 +211,9 @@ static void count_last_attempt(struct purge *p, const struct store_state *st)
 
 /* Bounds a repeated purge so that it removes what the first attempt would have, although the stream has
  * stored messages since. The client may have given up by then. */
-static enum store_rc spare_later_messages(struct stream *s, struct purge *p)
+static enum store_rc exclude_later_messages(struct stream *s, struct purge *p)
 {
-    TURN_EXEMPT(); /* The messages of a shortage bound the work. */
+    TURN_EXEMPT(); /* The work is bounded by the messages that arrived while descriptors were short. */
     struct store_subject_state later = {0};
     const slice filter = p->filter_len > 0 ? slice_make(p->filter, p->filter_len) : SLICE_LIT(">");
     if (p->keep == 0) {
@@ -238,10 +238,10 @@ static enum store_rc begin_attempt(struct stream *s, struct purge *p, int64_t no
     p->last = st.last;
     p->below = p->asked_below;
     p->keep = p->asked_keep;
-    return st.last > p->request.through ? spare_later_messages(s, p) : STORE_OK;
+    return st.last > p->request.through ? exclude_later_messages(s, p) : STORE_OK;
 }
 
-static enum store_rc purge_piece(struct stream *s, struct purge *p, size_t budget)
+static enum store_rc purge_within_budget(struct stream *s, struct purge *p, size_t budget)
 {
     const uint64_t before = written(s);
     s->purging = true;
@@ -261,7 +261,7 @@ bool purge_step(struct stream *s, size_t budget, int64_t now)
     enum store_rc rc = p->cursor.work == NULL ? begin_attempt(s, p, now) : STORE_OK;
     stream_report_removals(s, now); /* Queued removals would make the list of purged messages unusable. */
     if (rc == STORE_OK)
-        rc = purge_piece(s, p, budget);
+        rc = purge_within_budget(s, p, budget);
     if (rc == STORE_MORE || rc == STORE_AGAIN) {
         /* The list is only valid for a single step, because consumers count and deliver between steps. */
         p->unlisted |= p->list.count > 0;
@@ -365,7 +365,7 @@ static enum store_rc remove_again(struct stream *s, const struct deletion *d)
 {
     bool removed;
     if (d->seq >
-        d->request.through) /* The rollback has taken the message, and another may have its number. */
+        d->request.through) /* A rollback has removed the message, and another may now have its sequence. */
         return STORE_OK;
     enum store_rc rc = remove_one(s, d->seq, d->erase, NULL, &removed);
     if (rc != STORE_OK || removed || !d->erase)

@@ -31,7 +31,7 @@ bool replacement_adds_no_message(const struct incoming *d)
 bool replacement_adds_no_bytes(const struct incoming *d)
 {
     struct store_msg old;
-    if (d->entry == NULL) /* The sum of a batch is being checked. */
+    if (d->entry == NULL) /* Without an entry, the caller is checking the total of a batch. */
         return false;
     if (copy_limits_of(d->entry->copy).replaces)
         return true;

@@ -189,7 +189,7 @@ void reply_send_due(struct stream *s)
             emit_write_failure(s, &it);
         reply_queue_drop_first(&s->waiting);
     }
-    /* One fsync serves all the replies that wait by now. */
+    /* One fsync serves all the replies that are waiting now. */
     if (reply_queue_first(&s->waiting, &it) && it.needs_sync && s->removal == NULL &&
         !s->sync.holds_writers && stream_begin_sync(s))
         stream_wake(s, STREAM_NOW);

@@ -28,7 +28,7 @@ struct reply_item {
     stream_done_fn done;
     void *ctx;
     uint64_t count;
-    uint64_t seq;         /* of the stored message that a PubAck confirms, or 0 */
+    uint64_t seq;         /* the sequence of the stored message that a PubAck confirms, or 0 */
     enum store_rc failed; /* not STORE_OK: the write was rolled back */
 };
 

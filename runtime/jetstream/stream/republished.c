@@ -30,8 +30,8 @@ static size_t find_appended(slice hdr)
     size_t found = 0;
     for (slice rest = hdr; rest.len >= least; take_through(&rest, '\n')) {
         size_t matched = 0;
-        for (slice run = rest; matched < count && begins(run, names[matched]); matched++)
-            take_through(&run, '\n');
+        for (slice lines = rest; matched < count && begins(lines, names[matched]); matched++)
+            take_through(&lines, '\n');
         if (matched == count)
             found = hdr.len - rest.len;
     }

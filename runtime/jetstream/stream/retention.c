@@ -238,11 +238,11 @@ static enum store_rc remove_settled(struct stream *s, uint64_t seq)
     return rc == STORE_NOT_FOUND || rc == STORE_EOF ? STORE_OK : rc;
 }
 
-bool stream_owes_removal(struct stream *s, uint64_t seq)
+bool stream_will_remove_acked(struct stream *s, uint64_t seq)
 {
     struct store_msg m = {0};
     if (s->config.retention == RETENTION_LIMITS || !is_replicated(s) || s->consumer_registry.holder != NULL ||
-        facts_get(&s->facts, FACT_LEASED, SLICE_EMPTY) != NULL || copies_are_absent(s))
+        facts_get(&s->facts, FACT_LEASED, SLICE_EMPTY) != NULL || source_consumers_are_absent(s))
         return false;
     enum store_rc rc = store_subject_at(s->store, seq, &m.subject);
     if (rc == STORE_OK && schedule_may_be_needed(s, m.subject, seq))
@@ -495,10 +495,10 @@ void retention_end_leases(struct consumer_registry *m)
     m->proposed_leased = LEASED_UNPROPOSED;
 }
 
-/* Returns whether the acknowledged messages that a lease keeps could cost others their place. Half of a limit
- * leaves room for what arrives until they are removed. A stream with discard new only refuses publishes
- * meanwhile, but the refusal of one subject would look like that of a duplicate job. */
-static bool leases_endanger_jobs(const struct stream *s)
+/* Returns whether the acknowledged messages that a backup lease keeps could make a limit remove others. Half
+ * of a limit leaves room for what arrives until they are removed. A stream with discard new only refuses
+ * publishes meanwhile, but the refusal of one subject would look like that of a duplicate job. */
+static bool leases_risk_hitting_limits(const struct stream *s)
 {
     const struct stream_config *c = &s->config;
     struct store_state st;
@@ -510,8 +510,8 @@ static bool leases_endanger_jobs(const struct stream *s)
                                                 (c->max_bytes > 0 && st.bytes > (uint64_t)c->max_bytes / 2)));
 }
 
-/* Tells the replicas whether there are leases. A consumer's leader on any of them would otherwise withhold
- * the confirmation of an ack until the message is removed. */
+/* Tells the replicas whether there are backup leases. A consumer's leader on any of them would otherwise
+ * withhold the confirmation of an ack until the message is removed. */
 static void announce_leases(struct stream *s)
 {
     struct consumer_registry *m = &s->consumer_registry;
@@ -542,7 +542,7 @@ bool retention_step(struct stream *s)
         cancel_removals(&s->consumer_registry);
         return false;
     }
-    if (s->consumer_registry.leases > 0 && leases_endanger_jobs(s))
+    if (s->consumer_registry.leases > 0 && leases_risk_hitting_limits(s))
         retention_end_leases(&s->consumer_registry);
     announce_leases(s);
     if (s->consumer_registry.leases > 0)
@@ -552,7 +552,8 @@ bool retention_step(struct stream *s)
         return false;
     absent_note_workers(s);
     absent_note_assignments(s);
-    if (copies_are_awaited(s)) /* A work queue keeps its acks too, because a sweep may not find them. */
+    /* A work queue that awaits a mirror or source keeps the acks too, because a sweep may miss them. */
+    if (source_consumers_are_awaited(s))
         return false;
     bool more = settle(s);
     sweep_early_acks(s);

@@ -7,8 +7,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define RUN_MAX   32                           /* bytes of one run in the text */
-#define MARKS_MAX ((size_t)32 * RUNS_MARK_LEN) /* The marks follow each other without a separator. */
+#define RUN_MAX   32                           /* the bytes of one server run in the text */
+#define MARKS_MAX ((size_t)32 * RUNS_MARK_LEN) /* Rollback markers have no separator. */
 
 static slice after_word(slice text)
 {
@@ -25,7 +25,7 @@ static bool has_run(slice runs, uint32_t id)
     return runs.len > 0;
 }
 
-/* Returns the sequence after which the last run began, or 0. */
+/* Returns the sequence after which the last server run began, or 0. */
 static uint64_t last_start(slice runs)
 {
     uint64_t start = 0;
@@ -34,8 +34,8 @@ static uint64_t last_start(slice runs)
     return start;
 }
 
-/* Returns the runs with one that begins after `start`, unless they have it. `runs` may lie in `text`. */
-static slice with_run(slice runs, uint32_t id, uint64_t start, char text[RUNS_TEXT_MAX])
+/* Returns `runs`, which may lie in `text`, plus a server run from after `start` if its ID is new. */
+static slice with_run_appended(slice runs, uint32_t id, uint64_t start, char text[RUNS_TEXT_MAX])
 {
     if (has_run(runs, id))
         return runs;
@@ -74,20 +74,20 @@ static size_t list_epochs(const struct stream *s, struct epoch_run runs[EPOCHS_K
     return count;
 }
 
-/* Names the run of a Raft group before its first epoch. */
+/* Returns the ID for the server run of a Raft group before its first epoch. */
 static uint32_t id_of_group(const struct stream *s)
 {
     return (uint32_t)(s->view.epochs.group / 2);
 }
 
-/* Names the run in which a stream without replicas was created. It stands for all that precedes a record. */
+/* Returns the ID of the server run that created an R1 stream. It stands for all runs before a record. */
 static uint32_t id_of_first_run(const struct stream *s)
 {
     return (uint32_t)hash_fold((uint64_t)s->options.created, FACT_RUNS);
 }
 
-/* Returns the recorded runs, and the epochs that have begun since. Without a record, a replicated stream's
- * list begins with its group, unless the epoch that ended that run may have been replaced. */
+/* Returns the recorded server runs, and the epochs that have begun since. Without a record, a replicated
+ * stream's list begins with its group, unless the epoch that ended that run may have been replaced. */
 static slice past_runs(const struct stream *s, const struct fact *f, char text[RUNS_TEXT_MAX])
 {
     _Static_assert((EPOCHS_KEPT + 2) * RUN_MAX <= RUNS_TEXT_MAX, "the runs of all epochs fit");
@@ -96,22 +96,22 @@ static slice past_runs(const struct stream *s, const struct fact *f, char text[R
     const slice recorded = f != NULL && f->value.len < RUNS_TEXT_MAX ? f->value : SLICE_EMPTY;
     slice runs = slice_make(memcpy(text, slice_ptr(recorded), recorded.len), recorded.len);
     if (f == NULL && is_replicated(s) && count < EPOCHS_KEPT)
-        runs = with_run(runs, id_of_group(s), 0, text);
+        runs = with_run_appended(runs, id_of_group(s), 0, text);
     else if (f == NULL && count == 0 && s->history.store != NULL)
-        runs = with_run(runs, id_of_first_run(s), 0, text);
+        runs = with_run_appended(runs, id_of_first_run(s), 0, text);
     for (size_t i = 0; i < count; i++) {
         if (epochs[i].start >= last_start(runs))
-            runs = with_run(runs, epochs[i].id, epochs[i].start, text);
+            runs = with_run_appended(runs, epochs[i].id, epochs[i].start, text);
     }
     return runs;
 }
 
-/* Returns the runs of a stream without replicas. The present one begins now, unless it is among them. */
+/* Returns the server runs of an R1 stream. The present one begins now, unless it is among them. */
 static slice with_present_run(const struct stream *s, const struct fact *f, char text[RUNS_TEXT_MAX])
 {
     const uint32_t id =
         s->history.is_first_run ? id_of_first_run(s) : (uint32_t)hash_fold(s->facts.index.seed, FACT_RUNS);
-    return with_run(past_runs(s, f, text), id, stream_last(s), text);
+    return with_run_appended(past_runs(s, f, text), id, stream_last(s), text);
 }
 
 void stream_runs_declare_first(struct stream *s)
@@ -119,8 +119,8 @@ void stream_runs_declare_first(struct stream *s)
     s->history.is_first_run = true;
 }
 
-/* Returns the runs, and begins their record if there is none. Returns an empty slice if that is not possible
- * now. */
+/* Returns the stream's server runs, and begins their record if there is none. Returns an empty slice if that
+ * is not possible now. */
 static slice recorded_runs(struct stream *s, char text[RUNS_TEXT_MAX])
 {
     const struct fact *f = facts_get(&s->facts, FACT_RUNS, SLICE_EMPTY);
@@ -194,14 +194,14 @@ void runs_keep_epochs(struct stream *s)
     const struct fact *f = facts_get(&s->facts, FACT_RUNS, SLICE_EMPTY);
     const slice runs = past_runs(s, f, text);
     if (f != NULL && !slice_eq(runs, f->value))
-        (void)stream_record(s, FACT_RUNS, SLICE_EMPTY, runs); /* The epoch that follows then fails too. */
+        (void)stream_record(s, FACT_RUNS, SLICE_EMPTY, runs); /* The next epoch then fails too. */
 }
 
 bool runs_note_is_due(struct stream *s)
 {
     if (s->history.has_noted_run || s->history.is_first_run || is_replicated(s))
         return false;
-    /* No disk image has a memory stream, so its record can wait for the first reader. */
+    /* A memory stream is in no disk snapshot, so its runs need no record until a source asks. */
     s->history.has_noted_run =
         s->history.store == NULL && facts_get(&s->facts, FACT_RUNS, SLICE_EMPTY) == NULL;
     return !s->history.has_noted_run;

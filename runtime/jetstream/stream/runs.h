@@ -1,9 +1,9 @@
 /* runs.h: lets a source see, without a clock, where a rolled-back origin's history has branched.
  *
- * A *run* of a stream lasts from its opening to its close, and has a random ID. A
- * stream without replicas records each run with the first message of that run, in the same commit. The record
- * is the text "ID SEQUENCE ID SEQUENCE ...", with the stream's last sequence before each run. It keeps the
- * newest runs that fit into RUNS_TEXT_MAX bytes. The runs of a replicated stream begin with its epochs
+ * A stream's *run* is the part of a server's run from the stream's opening to its close, and has a random ID.
+ * A stream without replicas records each run with the first message of that run, in the same commit. The
+ * record is the text "ID SEQUENCE ID SEQUENCE ...", with the stream's last sequence before each run. It keeps
+ * the newest runs that fit into RUNS_TEXT_MAX bytes. The runs of a replicated stream begin with its epochs
  * (consumer/epochs.h). The record takes those over, so that it outlasts a restore and a change of the number
  * of replicas.
  *
@@ -21,28 +21,28 @@
 
 struct incoming;
 
-/* Declares that no other run with this creation time has been or will be the stream's first one, which then
- * needs no record. Call it before the stream is opened, on a new and empty store. */
+/* Declares that this server run is the only one that has created the stream with this creation time, so that
+ * the run needs no record. Call it before the stream is opened, on a new and empty store. */
 void stream_runs_declare_first(struct stream *);
-/* Writes the member midge_runs for a source's consumer or a backup, and begins the record if there is none.
- * Writes nothing if the stream cannot record now. */
+/* Writes the stream's server runs as the member midge_runs, for a source's consumer or a backup, and begins
+ * the record if there is none. Writes nothing if the stream cannot record now. */
 void stream_runs_write(struct stream *, struct codec_json_writer *);
-/* Begins the record if there is none, so that a backup which is taken next has it. */
+/* Begins the record of the stream's server runs if there is none, so that the next backup has it. */
 void stream_runs_begin(struct stream *);
-/* Records the mark, unless it is empty or malformed, and writes the member midge_marks if the stream has any.
- */
+/* Records a source's rollback marker, unless it is empty or malformed, and writes the member midge_marks if
+ * the stream has any. */
 void stream_marks_write(struct stream *, slice mark, struct codec_json_writer *);
-/* [any] Returns the text of a mark, which lies in `text`. */
+/* [any] Returns the text of a rollback marker, which lies in `text`. */
 slice runs_mark_text(uint32_t mark, char text[RUNS_MARK_LEN + 1]);
-/* [any] Returns true if that value of midge_marks has the mark. */
+/* [any] Returns true if `marks`, the value of midge_marks, has this rollback marker. */
 bool runs_has_mark(slice marks, slice mark);
-/* Returns true if the stream has come to its Raft group with runs, and no epoch has ended the last one. */
+/* Returns true if the stream brought server runs into its Raft group, and no epoch has ended the last one. */
 bool runs_need_epoch(const struct stream *);
-/* [leader] Adds the epochs to the record, if there is one. Call it before an epoch replaces another. */
+/* [leader] Adds the epochs to the list of server runs, if any. Call it before an epoch replaces another. */
 void runs_keep_epochs(struct stream *);
-/* Returns true if the next message has to record the present run. */
+/* Returns true if the next message has to record the present server run. */
 bool runs_note_is_due(struct stream *);
-/* Records the present run if it is due, for history_begin. Returns false on allocation failure. */
+/* Records the present server run if it is due, for history_begin. Returns false on allocation failure. */
 bool runs_note(struct incoming *);
 
 #endif

@@ -230,7 +230,7 @@ struct stream_options {
     slice account;        /* the account's name */
     slice account_hash;   /* for consumer_stream.account_hash */
     bool ack_v2;          /* for consumer_stream.ack_v2 */
-    bool asserts_effects; /* It asserts that it keeps to config/effects.h, as in simulations. */
+    bool asserts_effects; /* The stream asserts it does only what config/effects.h lists. For simulations. */
     /* The server's max_payload, which bounds a rewritten counter message. 0 or less means no limit. */
     int64_t max_payload;
     const struct memory_budget *memory; /* The server's memory budget, or NULL. */
@@ -477,7 +477,7 @@ void stream_direct_get(struct stream *, const struct stream_message *request, co
 
 /* Returns the current configuration, whose contents stream_update replaces. */
 const struct stream_config *stream_config(const struct stream *);
-/* Returns the traits of that configuration. */
+/* Returns the traits (config/stream_traits.h) of the stream's configuration. */
 const struct stream_traits *stream_traits(const struct stream *);
 int64_t stream_created(const struct stream *);
 
@@ -504,7 +504,7 @@ void stream_list(struct stream *, const struct stream_list_options *, stream_lis
 struct stream_info_options {
     const struct stream_lists *lists; /* NULL: none */
     uint64_t consumers;               /* the cluster-wide consumer count; 0: use stream_consumer_count */
-    bool runs;                        /* The state also has midge_runs (runs.h). */
+    bool runs;                        /* The state also lists the server runs in midge_runs (runs.h). */
 };
 /* Writes the `state` of an info document. */
 void stream_state_write(struct stream *, struct codec_json_writer *, const struct stream_info_options *);

@@ -174,7 +174,8 @@ void stream_tier_watch_disk(struct stream *s)
 
 /* ---- messages ---- */
 
-/* Refuses a message that the operator would have to give up, or else the later ones in the stream's tier. */
+/* Refuses a message while the tier has a later history than this store. The operator would otherwise have to
+ * give up either this message or the later ones in the tier. */
 enum verdict rule_tier(struct incoming *d)
 {
     enum store_rc rc = d->s->tier != NULL ? tier_admit(d->s->tier) : STORE_OK;
@@ -252,7 +253,7 @@ bool stream_prepare_purge(struct stream *s, slice filter, uint64_t *below, uint6
                                                     JS_ERR_STREAM_PURGE_FAILED, again, ctx);
 }
 
-bool stream_prepare_counts(struct stream *s, stream_done_fn again, void *ctx)
+bool stream_await_exact_counts(struct stream *s, stream_done_fn again, void *ctx)
 {
     if (s->tier == NULL || !tier_is_recounting(s->tier))
         return true;

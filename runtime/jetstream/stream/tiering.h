@@ -37,8 +37,8 @@ void stream_tier_set_members(struct stream *, const uint64_t *ids, size_t count)
 bool stream_prepare_purge(struct stream *, slice filter, uint64_t *below, uint64_t *keep,
                           stream_done_fn again, void *ctx);
 bool stream_prepare_remove(struct stream *, uint64_t seq, stream_done_fn again, void *ctx);
-/* Works likewise for a request of the stream's state, which waits briefly for exact counts. */
-bool stream_prepare_counts(struct stream *, stream_done_fn again, void *ctx);
+/* Prepares a request for the state of a stream with a tier, which waits briefly for exact counts. */
+bool stream_await_exact_counts(struct stream *, stream_done_fn again, void *ctx);
 
 /* For a replica: as the functions of tier.h with the same names. */
 enum store_rc stream_tier_apply(struct stream *, slice record);

@@ -70,7 +70,7 @@ void stream_each_unmatched(struct stream *s, void (*fn)(void *ctx, slice subject
     uint64_t jobs[UNMATCHED_SUBJECTS];
     if (s->config.retention != RETENTION_WORKQUEUE || stream_has_unopened(s))
         return;
-    if (u->count == UNMATCHED_SUBJECTS) /* This may make room for the oldest job. */
+    if (u->count == UNMATCHED_SUBJECTS) /* This may make room for the oldest job's subject. */
         count_jobs(s, jobs);
     unmatched_check_oldest(s);
     count_jobs(s, jobs);

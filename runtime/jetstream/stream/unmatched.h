@@ -18,7 +18,7 @@ struct unmatched_jobs {
     size_t count;
     /* The oldest message and the digest of the consumers' filters, when that message was last checked. */
     uint64_t checked_seq, checked_filters;
-    bool is_reading; /* The store reads that message, which may leave its cache before the next search. */
+    bool is_reading; /* The store is reading the oldest message, and may evict it before the next search. */
 };
 
 struct stream;
@@ -28,8 +28,8 @@ void unmatched_note(struct unmatched_jobs *, slice subject);
 /* Checks the oldest job. Call it again after the store's read if that sets `is_reading`. */
 void unmatched_check_oldest(struct stream *);
 void unmatched_free(struct unmatched_jobs *);
-/* Calls `fn` with up to UNMATCHED_SUBJECTS such subjects that have jobs now, and with the number of those
- * jobs. */
+/* Calls `fn` with up to UNMATCHED_SUBJECTS subjects that have jobs and no consumer, and with the number of
+ * those jobs. */
 void stream_each_unmatched(struct stream *, void (*fn)(void *ctx, slice subject, uint64_t jobs), void *ctx);
 
 #endif

@@ -196,7 +196,7 @@ static void retry_login(struct mqtt_session *s, mqtt_step *from)
     mqtt_session_after(s, NS_PER_SECOND / 100 * (LOGIN_TRIES - s->tries), from);
 }
 
-/* A former record that stays would bring the session back after it has ended. */
+/* A record under the session's former name must go, or it would bring the session back after it has ended. */
 static void on_former_record_deleted(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
     char why[MQTT_ERROR_MAX];
@@ -335,7 +335,7 @@ static void on_record(struct mqtt_session *s, void *, struct mqtt_js_response *a
 
 static void on_former_record(struct mqtt_session *s, void *is_last, struct mqtt_js_response *answer);
 
-/* Requests the session's record under no domain, or with `is_last` under any. */
+/* Requests the session's record from before a domain change: under no domain, or with `is_last` under any. */
 static void load_former_record(struct mqtt_session *s, bool is_last)
 {
     char room[MQTT_RECORD_GET];
@@ -393,7 +393,7 @@ static void on_record_of_open_session(struct mqtt_session *s, void *, struct mqt
         mqtt_session_then(s, claim);
 }
 
-/* A user with subscribe lists closes another connection only after the record has allowed that. */
+/* A user with subscribe lists closes the client ID's other connection only if the record allows that. */
 static void claim(struct mqtt_session *s)
 {
     const bool evicts = s->may_evict || read_rules_of(s->client->principal.perms).len == 0;

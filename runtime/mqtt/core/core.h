@@ -229,7 +229,7 @@ struct mqtt_js_response {
     } config; /* of a stream */
     bool has_config;
     struct codec_json_strings streams, consumers; /* names */
-    void *memory;                                 /* holds the strings */
+    void *memory;                                 /* holds the response's strings */
 };
 static inline void mqtt_response_free(const struct mqtt_js_response *a)
 {
@@ -298,7 +298,7 @@ struct mqtt_link {
     _Atomic uint32_t store;
     _Atomic uint64_t restored; /* The value of `id` for which all lost queues have been restored, or 0. */
     atomic_bool restoring;
-    atomic_bool has_captors; /* The leader has reported streams that may capture topics. */
+    atomic_bool has_captors; /* The leader of $MQTT_msgs has reported streams that may capture topics. */
     char inbox[MQTT_NAME];
 };
 
@@ -516,7 +516,7 @@ struct mqtt_ack {
     struct mqtt_session *session;
     /* The sequence of the stored QoS 2 message that is to be deleted as the last step, or 0. */
     uint64_t staged;
-    /* For PUBCOMP: not 0 while the message is stored for the sessions and also still staged. */
+    /* For PUBCOMP: not 0 while the message is both stored for the sessions and still in $MQTT_qos2in. */
     uint32_t release_mark;
     uint8_t type; /* enum codec_mqtt_type */
     uint16_t id;
@@ -525,7 +525,7 @@ struct mqtt_ack {
     bool dropped;      /* the connection has closed, so the last reply frees it */
     bool is_loaded;    /* for PUBCOMP: `loaded` has the response */
     bool staged_here;  /* for PUBCOMP: this connection has sent the PUBREC */
-    bool is_marked;    /* for PUBCOMP: a mark shows that an earlier PUBREL has stored the message */
+    bool is_marked;    /* for PUBCOMP: an earlier PUBREL has stored the message (upkeep/releases.c) */
     uint8_t conflicts; /* for PUBREC: how often its packet id was found in use */
     /* For PUBREC: the message to stage, kept for a retry in case the packet ID is in use. */
     struct mqtt_message *staging;
@@ -558,9 +558,9 @@ struct mqtt {
     /* The messages that wait for a capturing stream (publish/capture.c). */
     struct mqtt_captures {
         struct mqtt_capture_lane *lanes;
-        uint64_t publisher, count; /* a random ID, or 0 before the first message; the messages so far */
+        uint64_t publisher, count; /* a random ID, or 0 before the first message; the message count */
         size_t bytes;
-        uint64_t accepted; /* a bit for each stream that has had its trial, chosen by the stream's key */
+        uint64_t accepted; /* a bit, chosen by its key, for each stream that has accepted a message */
         struct mqtt_capture_trial *trial; /* or NULL */
     } captures;
     uint32_t ack_count;

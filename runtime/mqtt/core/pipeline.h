@@ -16,14 +16,14 @@
 /* A reply that takes this long is missing. */
 #define MQTT_SILENCE (2 * NS_PER_SECOND)
 
-/* The first member of the owner's struct for a message, which is on the heap. */
+/* The first member of the owner's heap struct for a message in a pipeline. */
 struct mqtt_piped {
     struct mqtt_piped *next;
     /* The request in flight, or NULL if the message has ended or waits for another attempt. */
     struct mqtt_pending_request *call;
     struct mqtt_message *message; /* a reference */
     size_t size;                  /* the bytes of memory that the owner holds for it */
-    uint32_t number;              /* Its position, by which the stream's leader detects gaps and repeats. */
+    uint32_t number; /* The message's position, by which the stream's leader detects gaps and repeats. */
     bool has_ended;
 };
 
@@ -32,7 +32,7 @@ struct mqtt_pipeline {
     struct net_loop *loop;
     struct mqtt_piped *first, *last;
     struct mqtt_pending_request *pause; /* the wait before the owner's next step, or NULL */
-    /* When the first message became the first, and when it was last sent. */
+    /* When the first message reached the head of the queue, and when it was last sent. */
     int64_t progress_at, tried_at;
 };
 
@@ -60,7 +60,7 @@ static inline void mqtt_pipeline_pop(struct mqtt_pipeline *p)
     p->progress_at = p->tried_at = p->loop->now;
 }
 
-/* Returns for how many ns the first message has been the first. */
+/* Returns for how many ns the first message has been at the front. */
 static inline int64_t mqtt_pipeline_waited(const struct mqtt_pipeline *p)
 {
     return p->loop->now - p->progress_at;

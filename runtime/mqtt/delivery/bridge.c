@@ -6,7 +6,7 @@
 
 /* Returns the subscription by which a server offers the group's bridge, or NULL. A leaf connection
  * accepts an offer only from a part of this side's JetStream. */
-static const struct sub *offer_of(const struct sublist_group *g, slice subject)
+static const struct sub *bridge_offer_of(const struct sublist_group *g, slice subject)
 {
     for (uint32_t i = 0; g->queue.len >= MQTT_BRIDGE_NAME + MQTT_NAME_HASH && i < g->count; i++) {
         const struct sub *s = g->members[i];
@@ -16,13 +16,13 @@ static const struct sub *offer_of(const struct sublist_group *g, slice subject)
     return NULL;
 }
 
-static bool is_preferred(const struct mqtt_bridge *b, const struct mqtt_bridge *to)
+static bool is_preferred_bridge(const struct mqtt_bridge *b, const struct mqtt_bridge *to)
 {
     if (to->name[0] == '\0')
         return true;
     const bool is_same_hub = memcmp(b->name, to->name, MQTT_NAME_HASH) == 0;
     const int sites = memcmp(b->site, to->site, sizeof b->site);
-    if (is_same_hub && sites != 0) /* Every leader must use the same queue. */
+    if (is_same_hub && sites != 0) /* Every leader must choose the same site, and so the same queue. */
         return sites < 0;
     if (is_same_hub && b->is_local != to->is_local)
         return b->is_local;
@@ -30,15 +30,15 @@ static bool is_preferred(const struct mqtt_bridge *b, const struct mqtt_bridge *
 }
 
 /* Returns the preferred bridge to this hub, or with `is_after` to the next higher one. */
-static struct mqtt_bridge find(struct delivery *d, struct account *a, const char own[MQTT_NAME_HASH],
-                               const char hub[MQTT_NAME_HASH], bool is_after)
+static struct mqtt_bridge find_bridge(struct delivery *d, struct account *a, const char own[MQTT_NAME_HASH],
+                                      const char hub[MQTT_NAME_HASH], bool is_after)
 {
     char subject[sizeof MQTT_BRIDGES + MQTT_NAME_HASH];
     struct mqtt_bridge best = {.is_local = false};
     snprintf(subject, sizeof subject, MQTT_BRIDGES "%.8s", own);
     const struct sublist_result *r = delivery_match(d, a, slice_str(subject));
     for (uint32_t i = 0; i < r->group_count; i++) {
-        const struct sub *offer = offer_of(&r->groups[i], slice_str(subject));
+        const struct sub *offer = bridge_offer_of(&r->groups[i], slice_str(subject));
         if (offer == NULL)
             continue;
         struct mqtt_bridge b = {.is_local = delivery_kind(offer) == DELIVERY_SERVICE};
@@ -48,7 +48,7 @@ static struct mqtt_bridge find(struct delivery *d, struct account *a, const char
             slice_first(slice_from(r->groups[i].queue, sizeof b.name + sizeof b.site), sizeof b.cluster - 1);
         memcpy(b.cluster, slice_ptr(cluster), cluster.len);
         const int order = memcmp(b.name, hub, MQTT_NAME_HASH);
-        if ((is_after ? order > 0 : order == 0) && is_preferred(&b, &best))
+        if ((is_after ? order > 0 : order == 0) && is_preferred_bridge(&b, &best))
             best = b;
     }
     return best;
@@ -57,20 +57,20 @@ static struct mqtt_bridge find(struct delivery *d, struct account *a, const char
 struct mqtt_bridge mqtt_bridge_to(struct delivery *d, struct account *a, const char own[MQTT_NAME_HASH],
                                   const char hub[MQTT_NAME_HASH])
 {
-    return find(d, a, own, hub, false);
+    return find_bridge(d, a, own, hub, false);
 }
 
 bool mqtt_bridge_next_hub(struct delivery *d, struct account *a, const char own[MQTT_NAME_HASH],
                           char hub[MQTT_NAME_HASH])
 {
-    const struct mqtt_bridge next = find(d, a, own, hub, true);
+    const struct mqtt_bridge next = find_bridge(d, a, own, hub, true);
     memcpy(hub, next.name, MQTT_NAME_HASH);
     return next.name[0] != '\0';
 }
 
 /* ---- subjects ---- */
 
-static slice token_of(enum mqtt_bridge_way way)
+static slice direction_token(enum mqtt_bridge_way way)
 {
     return way == MQTT_BRIDGE_IN ? SLICE_LIT("_in.") : SLICE_LIT("_out.");
 }
@@ -91,7 +91,7 @@ slice mqtt_bridge_wrap(slice subject, enum mqtt_bridge_way way, const char name[
     const size_t head = head_length(subject);
     struct codec_out text = codec_out_on(out, MQTT_BRIDGE_SUBJECT_MAX);
     codec_out_put(&text, slice_first(subject, head));
-    codec_out_put(&text, token_of(way));
+    codec_out_put(&text, direction_token(way));
     codec_out_put(&text, slice_make(name, MQTT_BRIDGE_NAME));
     codec_out_byte(&text, '.');
     codec_out_put(&text, slice_from(subject, head));
@@ -101,9 +101,9 @@ slice mqtt_bridge_wrap(slice subject, enum mqtt_bridge_way way, const char name[
 slice mqtt_bridge_of(slice subject, enum mqtt_bridge_way way)
 {
     const size_t head = head_length(subject);
-    const slice rest = slice_from(subject, head + token_of(way).len);
+    const slice rest = slice_from(subject, head + direction_token(way).len);
     const bool is_wrapped = head > 0 && subject.len <= MQTT_BRIDGE_SUBJECT_MAX &&
-                            slice_starts(slice_from(subject, head), token_of(way)) &&
+                            slice_starts(slice_from(subject, head), direction_token(way)) &&
                             rest.len > MQTT_BRIDGE_NAME + 1 && rest.ptr[MQTT_BRIDGE_NAME] == '.';
     return is_wrapped ? slice_first(rest, MQTT_BRIDGE_NAME) : SLICE_EMPTY;
 }
@@ -115,7 +115,7 @@ slice mqtt_bridge_unwrap(slice subject, enum mqtt_bridge_way way, char out[MQTT_
     if (mqtt_bridge_of(subject, way).len == 0)
         return SLICE_EMPTY;
     codec_out_put(&text, slice_first(subject, head));
-    codec_out_put(&text, slice_from(subject, head + token_of(way).len + MQTT_BRIDGE_NAME + 1));
+    codec_out_put(&text, slice_from(subject, head + direction_token(way).len + MQTT_BRIDGE_NAME + 1));
     return codec_out_slice(&text);
 }
 

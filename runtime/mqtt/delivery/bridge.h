@@ -40,9 +40,9 @@ enum {
 enum mqtt_bridge_way { MQTT_BRIDGE_OUT, MQTT_BRIDGE_IN };
 
 struct mqtt_bridge {
-    char name[MQTT_BRIDGE_NAME]; /* It begins with a zero byte if there is no bridge. */
+    char name[MQTT_BRIDGE_NAME]; /* The name begins with a zero byte if there is no bridge. */
     char site[MQTT_NAME_HASH];
-    char cluster[MQTT_BRIDGE_CLUSTER]; /* The beginning of its cluster's name, for the label of the queue. */
+    char cluster[MQTT_BRIDGE_CLUSTER]; /* The start of its cluster's name, for the queue's label. */
     bool is_local;                     /* The connection is this server's own. */
 };
 
@@ -54,13 +54,13 @@ struct mqtt_bridge mqtt_bridge_to(struct delivery *d, struct account *a, const c
 bool mqtt_bridge_next_hub(struct delivery *d, struct account *a, const char own[MQTT_NAME_HASH],
                           char hub[MQTT_NAME_HASH]);
 
-/* Writes the subject under which a bridge carries `subject`, and returns it. Returns an empty slice if the
+/* Writes the subject under which a bridge forwards `subject`, and returns it. Returns an empty slice if the
  * subject is too long, or has no kind and rest. */
 slice mqtt_bridge_wrap(slice subject, enum mqtt_bridge_way, const char name[MQTT_BRIDGE_NAME],
                        char out[MQTT_BRIDGE_SUBJECT_MAX]);
-/* Returns the name of the bridge that carries the subject this way, or an empty slice. */
+/* Returns the name of the bridge that forwards the subject in this direction, or an empty slice. */
 slice mqtt_bridge_of(slice subject, enum mqtt_bridge_way);
-/* Reverses mqtt_bridge_wrap. Returns an empty slice if no bridge carries the subject this way. */
+/* Reverses mqtt_bridge_wrap. Returns an empty slice if no bridge forwards the subject in this direction. */
 slice mqtt_bridge_unwrap(slice subject, enum mqtt_bridge_way, char out[MQTT_BRIDGE_SUBJECT_MAX]);
 
 /* Returns the hash of the domain that the message is for, if it is a request of another domain's follower.

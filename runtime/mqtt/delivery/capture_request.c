@@ -16,8 +16,8 @@ bool mqtt_capture_read(slice reply, slice *id)
     return true;
 }
 
-/* A NATS client cannot pass a reply subject through the header: its headers announce no stored copy, except
- * on MQTT's own subjects. */
+/* A NATS client cannot use this to forge a reply subject, because its headers announce a stored copy only on
+ * MQTT's own subjects. */
 void mqtt_capture_receive(struct origin *from, struct message *m, struct mqtt_capture *room)
 {
     slice id, topic;

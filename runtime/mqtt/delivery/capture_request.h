@@ -21,12 +21,12 @@
 
 enum mqtt_attempt {
     MQTT_ATTEMPT_FIRST = '0',
-    MQTT_ATTEMPT_REQUEST = '1', /* a first attempt whose Response Topic is the subscribers' reply subject */
+    MQTT_ATTEMPT_REQUEST = '1', /* a first attempt; subscribers reply to its Response Topic */
     MQTT_ATTEMPT_REPEAT = '2',
 };
 enum { MQTT_CAPTURE_ID = 16 /* characters */ };
 
-/* Returns whether the reply subject is such a request. Sets *id, which is empty if the message has none. */
+/* Returns whether the reply subject requests the PubAck of an MQTT publish. Sets *id, which may be empty. */
 bool mqtt_capture_read(slice reply, slice *id);
 
 /* Implements the hook `receive`. */

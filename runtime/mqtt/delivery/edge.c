@@ -87,7 +87,7 @@ void mqtt_wants_expire(struct table *wants, struct account *a, struct epoch_read
 }
 
 #define RELAY_SID  SLICE_LIT("mqtt relay")
-#define LONE_RELAY SLICE_LIT("$MQTT.relay") /* the subject of a hook without `offer` */
+#define LONE_RELAY SLICE_LIT("$MQTT.relay") /* the subject of a relay hook that has no `offer` callback */
 
 bool mqtt_relay_hook_add(struct mqtt_relay_hook *hook, struct account *a, struct epoch_reader *r)
 {

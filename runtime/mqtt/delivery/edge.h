@@ -21,8 +21,8 @@ enum { MQTT_SYNC_PREFIX = sizeof MQTT_SYNC + 8 /* the length of "$MQTT.sync.<nod
 #define MQTT_SYNCED_HEAD "NATS/1.0\r\nNmqtt-Synced:1\r\n"
 #define MQTT_PART_HEAD   "NATS/1.0\r\nNmqtt-Part:"
 
-/* Makes a new subscription that of a struct delivery_service, with these further flags, and inserts it.
- * Returns it, or frees it and returns NULL if its subject is invalid. `sub` may be NULL. */
+/* Inserts a new subscription for a struct delivery_service, with these further flags. Returns it, or frees it
+ * and returns NULL if its subject is invalid. `sub` may be NULL. */
 struct sub *mqtt_insert_service(struct account *a, struct epoch_reader *r, struct sub *sub, uint8_t flags);
 
 struct mqtt_want {
@@ -34,8 +34,8 @@ struct mqtt_want {
     uint8_t subject[];
 };
 
-/* Returns the want for a filter below "$MQTT.", which the first call creates. NULL if a subject is invalid.
- */
+/* Returns the account's shared interest in a filter below "$MQTT.", which the first call creates. Returns
+ * NULL if the subject is invalid. */
 struct mqtt_want *mqtt_want(struct table *wants, struct account *a, struct epoch_reader *r, slice subject);
 /* Returns whether the subscription is that of a want in any table. */
 bool mqtt_is_want(const struct sub *sub);
@@ -52,7 +52,7 @@ struct mqtt_held_ack {
     char room[256];
 };
 
-/* A copy for a relay. */
+/* A message that a relay (mqtt/publish/relay.h) is to store as a copy. */
 struct mqtt_relay_copy {
     struct message message;
     struct mqtt_held_ack *held; /* may be NULL */
@@ -66,8 +66,8 @@ struct mqtt_relay_hook {
      * mapped. */
     char *(*offer)(struct mqtt_relay_hook *, const struct origin *from, slice subject,
                    const struct message *m);
-    /* [any loop] Returns whether it will write this message of its own domain. A reply subject then gets a
-     * PubAck. */
+    /* [any loop] Returns whether the relay will store this message, which comes from its own domain. A reply
+     * subject then gets a PubAck. */
     bool (*write)(struct mqtt_relay_hook *, struct net_loop *, const struct mqtt_relay_copy *);
 };
 
@@ -75,9 +75,9 @@ struct mqtt_relay_hook {
  * send the stored messages, even while their stream has no leader. A hook without `offer` sees none. Returns
  * false if a subject is invalid. */
 bool mqtt_relay_hook_add(struct mqtt_relay_hook *, struct account *a, struct epoch_reader *r);
-/* Returns whether the subscription is that of a hook. */
+/* Returns whether the subscription is that of an mqtt_relay_hook. */
 bool mqtt_is_relay_hook(const struct sub *sub);
-/* [loop] Returns whether the account has a hook. */
+/* [loop] Returns whether the account has an mqtt_relay_hook. */
 bool mqtt_relay_exists(struct delivery *d, struct account *a);
 /* [loop] Calls `offer` if this is a stored message and the account has a hook. Otherwise returns NULL. */
 char *mqtt_relay_offer(struct delivery *d, const struct origin *from, struct account *a, slice subject,

@@ -33,9 +33,9 @@
 enum mqtt_target {
     MQTT_TARGET_ACCOUNT = 'a',
     MQTT_TARGET_DOMAIN = 'd',
-    MQTT_TARGET_FOLLOWED = 'f', /* a domain that this account's stream follows */
-    /* A domain whose queue is not new. Until then, the exchange of retained values brings it what was
-     * published before the first contact. */
+    MQTT_TARGET_FOLLOWED = 'f', /* a domain whose forwarding queue this account's stream reads */
+    /* A domain whose forwarding queue is no longer new. While it is new, the exchange of retained values
+     * supplies what was published before the first contact. */
     MQTT_TARGET_KNOWN = 'k',
     MQTT_TARGET_REPLICA = 'r', /* with MQTT_NO_HASH: a server of the cluster has a replica of the stream */
 };
@@ -47,14 +47,14 @@ enum { MQTT_TARGET = 1 + MQTT_NAME_HASH, MQTT_MARKER_MAX = 40 /* bytes */ };
 /* Writes the hash of a site, which differs from that of a domain with the same name. */
 void mqtt_site_hash(slice site, char out[MQTT_NAME_HASH]);
 
-struct mqtt_held_ack; /* edge.h */
+struct mqtt_held_ack; /* defined in mqtt/delivery/edge.h */
 
 enum { MQTT_KEEPS_ID = 1, MQTT_KEEPS_REPLY = 2 };
-/* Appends the headers that a further stored copy takes over from a message, without the final empty line. */
+/* Appends the headers that a stored copy inherits from the original, without the final empty line. */
 void mqtt_put_copy_lines(slice hdr, unsigned keeps, struct byte_buf *out);
-/* Has the account's relay (edge.h) store a copy of a live message, with this further header line. The
- * reply subject becomes its Response Topic. Until the relay has started, the copy goes once to the leader of
- * $MQTT_msgs. Returns whether either has taken it. Otherwise `tries_once` publishes it all the same. */
+/* Makes the relay (mqtt/delivery/edge.h) store a copy of a live message, with the extra header `line`. The
+ * reply subject becomes the copy's Response Topic. Until the relay has started, the copy goes once to the
+ * leader of $MQTT_msgs. Returns whether either took it. If not, `tries_once` still publishes it. */
 bool mqtt_relay_live(struct delivery *d, struct account *a, const struct message *m, slice line,
                      bool tries_once);
 
@@ -62,22 +62,22 @@ bool mqtt_relay_live(struct delivery *d, struct account *a, const struct message
 bool mqtt_relay_stored(struct delivery *d, struct account *a, const struct message *m, slice line,
                        struct mqtt_held_ack *held);
 
-/* Returns whether $MQTT_msgs has a leader on this side of the leaf links, or this server a relay for it. */
+/* Returns whether $MQTT_msgs has a leader on this side of the leaf links, or this server a relay to it. */
 bool mqtt_store_listens(struct delivery *d, struct account *a);
-/* The same, without the relay. */
+/* Returns whether $MQTT_msgs has a leader on this side of the leaf links. */
 bool mqtt_store_has_leader(struct delivery *d, struct account *a);
-/* Returns whether that leader runs on this server. */
+/* Returns whether this server leads the account's $MQTT_msgs. */
 bool mqtt_store_leads_here(struct delivery *d, struct account *a);
 
-/* Returns the letters of a write's reply subject that name its publisher and number. Each attempt has the
- * same. Returns an empty slice if the subject has none. */
+/* Returns the part of a write's reply subject that holds its publisher and number, which every retry repeats.
+ * Returns an empty slice if the subject has no such part. */
 slice mqtt_write_id(slice reply);
-/* Writes the subject of a marker, and returns it. `reply` is that of a write, and may be empty. */
+/* Writes and returns the subject of a marker subscription. `reply` is a write's reply subject, or empty. */
 slice mqtt_marker(enum mqtt_target, const char hash[MQTT_NAME_HASH], slice reply, char out[MQTT_MARKER_MAX]);
-/* Returns whether the account has that marker. */
+/* Returns whether the account has a subscription on the mqtt_marker_subject of these arguments. */
 bool mqtt_has_marker(struct delivery *d, struct account *a, enum mqtt_target, const char hash[MQTT_NAME_HASH],
                      slice reply);
-/* Returns whether the stream of the account `to` follows that of `from`. */
+/* Returns whether the $MQTT_msgs of the account `to` reads a forwarding queue of the account `from`. */
 bool mqtt_is_followed(struct delivery *d, struct account *from, const struct account *to);
 
 #endif

@@ -28,13 +28,13 @@ enum { SEALED_KEY = 32 /* bytes */, SEALED_ID = 16 /* characters */ };
 /* The message ID of a singleton's response begins with this, and ends with the ID of its reply subject.
  * $MQTT_msgs knows that form (jetstream/stream/rules.c). */
 #define SEALED_ID_PREFIX "mqtt-response-"
-/* The payload of the note that ends a stream of responses. */
+/* The payload of the message that says that a series of responses has ended. */
 #define SEALED_END "end"
-/* One note stands for the responses of this many ns. */
+/* One message that reports live responses covers this many nanoseconds. */
 #define SEALED_NOTE_SPAN NS_PER_SECOND
 
 struct sealed_reply {
-    int64_t deadline; /* for the first response, by the wall clock of the responder's stream */
+    int64_t deadline; /* the deadline of the first response, by the wall clock of the responder's stream */
     int64_t threshold;
     enum share_response response;
     bool is_reversed; /* The requestor is the exporter, whose response has a Response Topic of its own. */
@@ -46,12 +46,12 @@ struct stored_request {
     struct account *responder, *requestor;
     struct sealed_reply reply;
     const struct share_export *export; /* may be NULL */
-    const uint8_t *key;                /* the requestor's, for this responder; NULL: it is not known */
+    const uint8_t *key;                /* the requestor's key for this responder, or NULL if it is unknown */
     bool is_imported;                  /* The request has crossed a service import before. */
 };
 
-/* Appends the subject on which responses reach the request's topic. It appends nothing if that may be no
- * reply subject. Without a key, and for a topic above 16 KiB, the subject is not sealed. */
+/* Appends the subject on which responses reach the request's topic. It appends nothing if the topic is not
+ * allowed as a reply subject. Without a key, and for a topic above 16 KiB, the subject is not sealed. */
 void import_reply_for_stored(struct delivery *d, const struct stored_request *, struct byte_buf *out);
 
 /* Returns the last token of a sealed reply subject, and otherwise an empty slice. The token's first SEALED_ID
@@ -61,7 +61,7 @@ slice import_sealed_token(slice subject);
  * caller frees, and which has `failed` set after an allocation failure. */
 bool import_open_sealed(slice token, const uint8_t key[SEALED_KEY], struct byte_buf *room,
                         struct sealed_reply *out);
-/* Returns whether the import of such a reply subject still exists. */
+/* Returns whether the service import that the sealed reply subject came through still exists. */
 bool import_sealed_is_granted(const struct sealed_reply *, const struct account *responder,
                               const struct account *requestor);
 

@@ -14,7 +14,8 @@ struct mqtt_message {
     int64_t time;  /* retained: when it was published, in ns of Unix time */
     uint32_t seen; /* [first loop] For a retained message: the last pull that brought it (sync.c). */
     uint8_t qos;   /* The QoS with which it was published. */
-    bool is_owed;  /* [first loop] The domain that published it has only an earlier value (sync_pull.c). */
+    /* [first loop] The value's own domain has listed an earlier one, and must get it again (sync_pull.c). */
+    bool is_owed;
     bool partial;  /* the payload was left out to save memory: load it by sequence */
     slice subject; /* The subject without the stream's prefix. */
     slice hdr, payload;

@@ -27,9 +27,9 @@ static slice request_subject(const struct leaf *f, const char *verb, char out[MQ
     return slice_str(out);
 }
 
-/* This interest tells the hub that the cluster can follow it. The hub would otherwise send stored messages
- * directly too, which this server's own leaf nodes would then get twice. */
-static slice greeting_subject(const struct leaf *f, char out[MQTT_BRIDGE_SUBJECT_MAX])
+/* This interest tells the hub that the cluster can read its forwarding queue. The hub would otherwise also
+ * send stored messages directly, and this server's own leaf nodes would get them twice. */
+static slice domain_hello_subject(const struct leaf *f, char out[MQTT_BRIDGE_SUBJECT_MAX])
 {
     snprintf(out, MQTT_BRIDGE_SUBJECT_MAX, MQTT_DOMAINS "%.8s", f->mqtt.bridge.own);
     return slice_str(out);
@@ -45,7 +45,7 @@ bool leaf_bridge_advertises(const struct leaf *f, slice subject)
         if (slice_eq(subject, request_subject(f, verbs[i], room)))
             return true;
     }
-    return slice_eq(subject, inbox_filter(f, room)) || slice_eq(subject, greeting_subject(f, room));
+    return slice_eq(subject, inbox_filter(f, room)) || slice_eq(subject, domain_hello_subject(f, room));
 }
 
 /* ---- to the hub ---- */
@@ -70,7 +70,7 @@ static enum delivery_verdict send_to_hub(struct delivery_service *s, struct deli
     if (!is_from_own_server(from) || from->imported ||
         (followed.len == 0 && !slice_starts(out.subject, SLICE_LIT(LEAF_MQTT_DELIVERY))))
         return DELIVERY_NO;
-    if (followed.len > 0) /* The hub does not know its alias. */
+    if (followed.len > 0) /* The hub does not know this side's alias for it. */
         leaf_mqtt_get_address(f, room + (followed.ptr - out.subject.ptr));
     struct origin bridge = {.from = FROM_INTERNAL, .self = s, .unrequested = from->unrequested};
     return delivery_send(d, &bridge, f->principal.account, &f->link.peer, &out) ? DELIVERY_YES : DELIVERY_NO;
@@ -83,7 +83,7 @@ static void advertise_requests(struct leaf *f)
     char room[MQTT_BRIDGE_SUBJECT_MAX];
     f->mqtt.bridge.state = LEAF_BRIDGE_USED;
     for (size_t i = 0; i < countof(verbs); i++)
-        leaf_advertise_own(f, request_subject(f, verbs[i], room));
+        leaf_advertise_connection_interest(f, request_subject(f, verbs[i], room));
 }
 
 bool leaf_bridge_take(struct leaf *f, struct delivery *d, const struct message *m)
@@ -91,7 +91,7 @@ bool leaf_bridge_take(struct leaf *f, struct delivery *d, const struct message *
     char room[MQTT_BRIDGE_SUBJECT_MAX];
     if (!slice_starts(m->subject, SLICE_LIT("$MQTT.")))
         return false;
-    if (f->mqtt.bridge.state == LEAF_BRIDGE_NONE) /* The leader could not tell which hub is asking. */
+    if (f->mqtt.bridge.state == LEAF_BRIDGE_NONE) /* The leader could not tell which hub has sent it. */
         return f->mqtt.has_alias && mqtt_followed_domain(m->subject, m->reply).len > 0;
     struct message in = *m;
     in.mapped_reply = SLICE_EMPTY;
@@ -115,7 +115,7 @@ bool leaf_bridge_take(struct leaf *f, struct delivery *d, const struct message *
 
 /* ---- the offer ---- */
 
-/* Names the bridge, and lets the hub send to it. Both last as long as the connection. */
+/* Names the bridge, and subscribes at the hub to its messages. Both last as long as the connection. */
 static void open_bridge(struct leaf *f, const char hub[MQTT_NAME_HASH])
 {
     char room[MQTT_BRIDGE_SUBJECT_MAX];
@@ -126,13 +126,13 @@ static void open_bridge(struct leaf *f, const char hub[MQTT_NAME_HASH])
     leaf_mqtt_get_own_hash(f, f->mqtt.bridge.own);
     f->mqtt.bridge.service.take = send_to_hub;
     f->mqtt.bridge.state = LEAF_BRIDGE_OPEN;
-    leaf_advertise_own(f, inbox_filter(f, room));
-    leaf_advertise_own(f, greeting_subject(f, room));
+    leaf_advertise_connection_interest(f, inbox_filter(f, room));
+    leaf_advertise_connection_interest(f, domain_hello_subject(f, room));
     if (f->mqtt.has_alias)
         advertise_requests(f);
 }
 
-/* Returns false if a subject is invalid. */
+/* Subscribes for the bridge. Returns false if a subject is invalid. */
 static bool subscribe(struct leaf *f, size_t which, slice subject, slice queue)
 {
     if (f->mqtt.bridge.subs[which] != NULL)
@@ -152,14 +152,15 @@ void leaf_bridge_withdraw(struct leaf *f)
     }
 }
 
-/* The leader may run on another server, or cannot tell this hub from the others by itself. */
+/* Returns whether this connection must serve as a bridge: the leader of $MQTT_msgs may run on another server,
+ * or cannot tell this hub from the others. */
 static bool is_needed(const struct leaf *f)
 {
     return f->choice_group[0] != '\0' || f->mqtt.has_alias ||
            (f->link.peer.spoke && leaf_nodes_of(f)->options.may_extend_hub);
 }
 
-/* The hub's $MQTT_msgs subscribes to the greetings of its neighbours while it has a leader. */
+/* The hub's interest in MQTT_DOMAINS shows that its $MQTT_msgs has a leader. */
 bool leaf_bridge_note_interest(struct leaf *f, slice subject, bool gained)
 {
     char hub[MQTT_NAME_HASH], room[MQTT_BRIDGE_SUBJECT_MAX];

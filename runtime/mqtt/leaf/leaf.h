@@ -17,11 +17,11 @@
 void leaf_mqtt_get_own_hash(const struct leaf *, char hash[MQTT_NAME_HASH]);
 /* [any] Writes the hash of the peer's domain or site. Returns false if the peer is no neighbour. */
 bool leaf_mqtt_get_neighbour(const struct leaf *, char hash[MQTT_NAME_HASH]);
-/* [any] Like that, but writes the hash under which the peer serves its queues, which is never an alias. */
+/* [any] Like leaf_mqtt_get_neighbour, but writes the peer's own hash for its queues, never an alias. */
 bool leaf_mqtt_get_address(const struct leaf *, char hash[MQTT_NAME_HASH]);
 /* [any] Returns whether the message must not travel to the peer. */
 bool leaf_mqtt_stops(struct leaf *, struct delivery *, const struct origin *from, const struct message *);
-/* Notes what the peer's authorized message shows about its side. Returns true if that has consumed it. */
+/* Notes what the peer's authorized message shows about its domain. Returns true if it is consumed. */
 bool leaf_mqtt_take(struct leaf *, struct delivery *, struct origin *from, struct message *);
 
 void leaf_bridge_withdraw(struct leaf *);

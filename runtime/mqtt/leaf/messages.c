@@ -12,7 +12,7 @@
 #include <midge/subject.h>
 #include <stdio.h>
 
-/* The header of a mapped copy, with the hash of the side that has published the original. */
+/* This header of a copy that a mapping has caused holds a hash that names the original's publishing side. */
 #define MAPPED_FROM "Nmqtt-Mapped-From"
 
 static bool is_delivery(const struct message *m)
@@ -33,23 +33,23 @@ static const struct message *unwrap(const struct message *m, struct message *roo
 
 /* ---- mappings ---- */
 
-static slice hash_of_side(const struct leaf *f, char hash[MQTT_NAME_HASH])
+static slice peer_name_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
 {
     hash_name8(slice_str(f->cluster[0] != '\0' ? f->cluster : f->name), hash);
     return slice_make(hash, MQTT_NAME_HASH);
 }
 
-/* Returns whether this side's $MQTT_msgs follows that of the peer's domain. */
-static bool is_followed(const struct leaf *f, struct delivery *d)
+/* Returns whether this side's $MQTT_msgs reads a forwarding queue of the peer's domain. */
+static bool reads_peer_queue(const struct leaf *f, struct delivery *d)
 {
     char hash[MQTT_NAME_HASH];
     return leaf_mqtt_get_neighbour(f, hash) &&
            mqtt_has_marker(d, f->principal.account, MQTT_TARGET_FOLLOWED, hash, SLICE_EMPTY);
 }
 
-/* Returns whether the peer's publishers write to a stream on this side, so that their mapped copies can be
- * made from those writes. The empty domain is also that of a server that only passes them on. */
-static bool writes_here(const struct leaf *f, struct delivery *d)
+/* Returns whether the peer's MQTT publishers write to a stream on this side, so that mapped copies can be
+ * made from those writes. An empty domain proves nothing: a server that only forwards them has one too. */
+static bool peer_stores_here(const struct leaf *f, struct delivery *d)
 {
     return (f->mqtt.is_guest && leaf_nodes_of(f)->options.info.domain.len > 0) ||
            ((f->mqtt.is_guest || f->is_extension) && mqtt_store_listens(d, f->principal.account));
@@ -62,24 +62,24 @@ static bool copy_mapped(const struct leaf *f, struct delivery *d, const struct o
                         const struct message *m)
 {
     char hash[MQTT_NAME_HASH], line[sizeof MAPPED_FROM + MQTT_NAME_HASH + 3];
-    if (writes_here(f, d)) /* copy_stored makes it, except for the subjects of the server. */
+    if (peer_stores_here(f, d)) /* copy_stored makes the copy, except on the server's own subjects. */
         return m->subject.ptr[0] != '$';
     if (from->choice == HUB_CHOSE_OTHER)
         return mqtt_relay_exists(d, f->principal.account);
     if (!from->mapped || (f->choice_group[0] != '\0' && from->choice != HUB_CHOSE_THIS))
         return false;
-    snprintf(line, sizeof line, MAPPED_FROM ":%.*s\r\n", LOG_SLICE(hash_of_side(f, hash)));
+    snprintf(line, sizeof line, MAPPED_FROM ":%.*s\r\n", LOG_SLICE(peer_name_hash(f, hash)));
     return mqtt_relay_live(d, f->principal.account, m, slice_str(line), from->choice == HUB_CHOSE_THIS);
 }
 
 /* Appends the header lines of a stored message's mapped copy. Its ID names the original, so $MQTT_msgs stores
- * the copy once, however often the peer repeats that. */
+ * the copy once, however often the peer resends the original. */
 static void put_mapped_lines(const struct leaf *f, const struct message *m, struct byte_buf *out)
 {
     char hash[MQTT_NAME_HASH];
     slice id;
     buf_slice(out, SLICE_LIT(MAPPED_FROM ":"));
-    buf_slice(out, hash_of_side(f, hash));
+    buf_slice(out, peer_name_hash(f, hash));
     if (!codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nats-Msg-Id"), &id))
         id = mqtt_write_id(m->reply);
     if (id.len > 0) {
@@ -89,9 +89,9 @@ static void put_mapped_lines(const struct leaf *f, const struct message *m, stru
     buf_slice(out, SLICE_LIT("\r\n"));
 }
 
-/* Makes that copy from the stored message of a peer that keeps its sessions in this domain, because the peer
- * repeats that after a failure, but not the live one. A copy that the peer has made for its own mapping has
- * no live message on this side, and needs none.
+/* Makes a mapped subject's copy from the stored message of a peer that keeps its sessions in this domain,
+ * because the peer repeats that after a failure, but not the live one. A copy that the peer has made for its
+ * own mapping has no live message on this side, and needs none.
  *
  * The PubAck then waits for the copy, so `m` gets a reply subject that lies in `held`. Returns false if `m`
  * must be dropped, for the peer to repeat it. */
@@ -104,8 +104,8 @@ static bool copy_stored(const struct leaf *f, struct delivery *d, slice sent, st
         m->share->mappings == NULL || !mqtt_copy_is_announced(m->hdr))
         return true;
     const slice mapped = delivery_mapped(d, m->share, topic, d->depth + 1);
-    if (mapped.len == 0 || mqtt_copy_follows_mapping(m->share, topic, mapped) || !writes_here(f, d) ||
-        codec_headers_get_unchecked(m->hdr, SLICE_LIT(MAPPED_FROM), &unused) || is_followed(f, d))
+    if (mapped.len == 0 || mqtt_copy_follows_mapping(m->share, topic, mapped) || !peer_stores_here(f, d) ||
+        codec_headers_get_unchecked(m->hdr, SLICE_LIT(MAPPED_FROM), &unused) || reads_peer_queue(f, d))
         return true;
     /* Each server of a leaf cluster gets the write, and only the leader's stores it. */
     if (f->choice_group[0] != '\0' && !mqtt_store_leads_here(d, f->principal.account))
@@ -129,18 +129,19 @@ static bool copy_stored(const struct leaf *f, struct delivery *d, slice sent, st
     return !held->is_refused;
 }
 
-/* Like the live message, its copy does not go back. */
+/* Returns whether this is the mapped copy of the peer's own message, which must not be sent back to it. */
 static bool was_mapped_from_peer(const struct leaf *f, slice hdr)
 {
     char hash[MQTT_NAME_HASH];
     slice side;
     return codec_headers_get_unchecked(hdr, SLICE_LIT(MAPPED_FROM), &side) &&
-           slice_eq(side, hash_of_side(f, hash));
+           slice_eq(side, peer_name_hash(f, hash));
 }
 
-/* An MQTT publisher waits for the stream of the subject that it knows, which a mapped message never reaches.
- */
-static void end_capture(struct delivery *d, const struct leaf *f, struct origin *from, struct message *m)
+/* Replies at once to an MQTT publisher that waits for a stream's PubAck. The message has been mapped, so it
+ * never reaches the stream of its original subject. */
+static void ack_mapped_mqtt_publish(struct delivery *d, const struct leaf *f, struct origin *from,
+                                    struct message *m)
 {
     struct message done = {.subject = from->capture->reply};
     struct message_sizes sizes;
@@ -155,9 +156,9 @@ bool leaf_mqtt_note_mapping(struct leaf *f, struct delivery *d, struct origin *f
                             struct message *m)
 {
     const bool lacks_copy = mqtt_copy_exists(from, m) &&
-                            !mqtt_copy_follows_mapping(m->share, sent, m->subject) && !is_followed(f, d);
+                            !mqtt_copy_follows_mapping(m->share, sent, m->subject) && !reads_peer_queue(f, d);
     if (from->capture != NULL && !slice_eq(sent, m->subject))
-        end_capture(d, f, from, m);
+        ack_mapped_mqtt_publish(d, f, from, m);
     return lacks_copy;
 }
 

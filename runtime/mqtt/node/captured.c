@@ -14,7 +14,7 @@
 
 enum { ID_LINE_SIZE = sizeof ID_LINE + MQTT_CAPTURE_ID + 1, HEADERS_MAX = 65535 };
 
-static struct table *numbers_of(struct hosted_stream *h, int64_t now)
+static struct table *publisher_numbers_of(struct hosted_stream *h, int64_t now)
 {
     struct mqtt_writers *p = &h->mqtt.publishers;
     if (h->mqtt.led_since != h->role.led_since) {
@@ -30,8 +30,8 @@ static struct table *numbers_of(struct hosted_stream *h, int64_t now)
     return &p->numbers;
 }
 
-/* An ID of the publisher's own stays, and no message may be refused for the size of the added line. */
-static bool takes_id(const struct hosted_stream *h, const struct stream_message *m)
+/* A publisher's own message ID stays, and the added header must not make the message too large. */
+static bool may_add_message_id(const struct hosted_stream *h, const struct stream_message *m)
 {
     const int32_t most = stream_config(h->engine)->max_msg_size;
     const size_t hdr = m->hdr.len + ID_LINE_SIZE;
@@ -40,7 +40,7 @@ static bool takes_id(const struct hosted_stream *h, const struct stream_message 
            hdr <= HEADERS_MAX && (most < 0 || hdr + m->data.len <= (size_t)most);
 }
 
-static void ask_for_repeat(struct hosted_stream *h, slice reply)
+static void ask_publisher_to_repeat(struct hosted_stream *h, slice reply)
 {
     const slice error =
         SLICE_LIT("{\"error\":{\"code\":503,\"err_code\":10008,\"description\":\"" QUEUE_OUT_OF_ORDER "\"}}");
@@ -54,9 +54,9 @@ bool hosted_capture_publish(struct hosted_stream *h, struct stream_publish *p, s
     struct byte_buf hdr = {0};
     if (!hosted_stream_leads(h) || !queue_order_read(m->reply, &order))
         return stream_publish(h->engine, p, now);
-    struct table *numbers = numbers_of(h, now);
+    struct table *numbers = publisher_numbers_of(h, now);
     const enum queue_number number = queue_numbers_check(numbers, &order);
-    if (id.len > 0 && takes_id(h, m)) {
+    if (id.len > 0 && may_add_message_id(h, m)) {
         buf_slice(&hdr, slice_first(m->hdr, m->hdr.len - 2));
         buf_slice(&hdr, SLICE_LIT(ID_LINE));
         buf_slice(&hdr, id);
@@ -65,7 +65,7 @@ bool hosted_capture_publish(struct hosted_stream *h, struct stream_publish *p, s
     }
     bool taken = true;
     if (hdr.failed || (number == QUEUE_NUMBER_OTHER && !order.is_first))
-        ask_for_repeat(h, m->reply);
+        ask_publisher_to_repeat(h, m->reply);
     else if ((taken = stream_publish(h->engine, p, now)) && number != QUEUE_NUMBER_REPEATED)
         queue_numbers_note(numbers, &order);
     buf_free(&hdr);

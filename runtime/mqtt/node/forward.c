@@ -27,21 +27,21 @@
 #include <stdio.h>
 
 #define POLL        (2 * NS_PER_SECOND)
-#define HELLO_APART (30 * NS_PER_SECOND) /* once a neighbour is known */
-#define KNOWN_AFTER (10 * NS_PER_SECOND) /* see MQTT_TARGET_KNOWN */
+#define HELLO_APART (30 * NS_PER_SECOND) /* between hellos, once a neighbour is known */
+#define KNOWN_AFTER (10 * NS_PER_SECOND) /* the age at which a domain gets MQTT_TARGET_KNOWN */
 
 enum {
     SOURCES_MAX = 65536,
     TOKEN = 22,
     INBOX = sizeof QUEUES_INBOX - 1 + TOKEN,
-    /* Bytes that may be on their way: from all sources together, and from each one at least and at most. */
+    /* The bytes in flight allowed: from all queues together, and from each one at least and at most. */
     WINDOWS = 32 << 20,
     WINDOW_MIN = 128 << 10,
     WINDOW_MAX = 2 << 20,
     BYTES_PER_CREDIT = 512,
 };
 
-/* How far a source has been read under its present ticket. */
+/* How far another stream's forwarding queue has been read since it was last opened. */
 struct progress {
     uint64_t seq;
     struct queue_credit received;
@@ -51,18 +51,18 @@ struct source {
     struct table_item item; /* Must be the first member. The key is `target`. */
     struct table_item by_ticket;
     struct source *next_busy;
-    struct account *account; /* a reference; NULL: the source is a domain */
-    struct sub *subs[3];     /* in that account: the deliveries, the replies and its hello */
-    uint64_t ticket;         /* 0: the queue has to be opened */
+    struct account *account; /* a reference to the source's account; NULL for a domain */
+    struct sub *subs[3];     /* the subscriptions in that account: for deliveries, replies and MQTT_HELLO */
+    uint64_t ticket;         /* names the open queue; 0: it has to be opened */
     uint64_t taken;          /* The messages up to this sequence of the source are stored or proposed here. */
-    uint32_t copies_taken;   /* of the next message */
+    uint32_t copies_taken;   /* how many copies of the next message are stored or proposed */
     struct progress read, settling, settled;
-    uint64_t settles_at;       /* the sequence of this stream that makes `settling` durable */
-    uint64_t filters;          /* the hash of those that were last requested */
-    struct mqtt_bridge bridge; /* The way to a hub of this cluster. Other sources have none. */
+    uint64_t settles_at;       /* `settling` is durable once this stream has synced this sequence */
+    uint64_t filters;          /* the hash of the filters that were last requested */
+    struct mqtt_bridge bridge; /* The bridge to the source, if that is a hub of this cluster. */
     int64_t taken_at;          /* when the source stored the last message that was taken */
     bool is_busy, is_imported, has_key;
-    uint8_t key[SEALED_KEY]; /* seals the Response Topics of that account */
+    uint8_t key[SEALED_KEY]; /* encrypts the Response Topics of that account */
     char target[MQTT_TARGET], inbox[INBOX + 1];
 };
 
@@ -72,18 +72,18 @@ struct hosted_forwarder {
     const struct table *wants;
     struct table sources, tickets, markers;
     struct source *busy; /* the sources with deliveries that are not acknowledged yet */
-    /* For the domains: the deliveries, the replies, MQTT_HELLO and the neighbours' greetings. */
+    /* The subscriptions for other domains: deliveries, replies, MQTT_HELLO and MQTT_DOMAINS. */
     struct sub *subs[4];
     struct table sites;
-    struct table presence; /* the marker MQTT_TARGET_REPLICA, which outlasts the terms */
+    struct table presence; /* the subscription MQTT_TARGET_REPLICA, which stays when the leadership changes */
     struct forward_responses responses;
-    uint64_t term;       /* of the queues; 0: this server does not serve them */
-    uint64_t generation; /* of the accounts whose imports `sources` has */
-    size_t domains;      /* among the sources */
+    uint64_t term;       /* the result of queues_term; 0: this server does not serve the queues */
+    uint64_t generation; /* the generation of the accounts from whose imports `sources` was built */
+    size_t domains;      /* how many of the sources are domains */
     int64_t poll_at, hello_at, markers_at;
-    int64_t known_at; /* when a follower that is found now counts as known */
+    int64_t known_at; /* when a domain that is found now gets MQTT_TARGET_KNOWN */
     bool has_new_follower;
-    bool is_mixed; /* A server of this domain cannot take part, so no account has a marker. */
+    bool is_mixed; /* A server of this domain lacks forwarding queues, so imports use direct copies. */
     bool has_ending_followers;
     bool markers_are_due, filters_are_due;
     char domain[MQTT_NAME_HASH], inbox[INBOX + 1];
@@ -166,7 +166,7 @@ static void request(const struct hosted_forwarder *f, const struct source *s, co
     const slice to = s->bridge.name[0] != '\0'
                          ? mqtt_bridge_wrap(slice_str(subject), MQTT_BRIDGE_OUT, s->bridge.name, room)
                          : slice_str(subject);
-    /* A hub without a domain has the address of this cluster's own queues. */
+    /* Without a bridge, a request to a hub without a domain would reach this cluster's own queues. */
     const bool is_unreachable = s->account == NULL && s->bridge.name[0] == '\0' &&
                                 memcmp(s->target + 1, f->domain, sizeof f->domain) == 0;
     if (!body->failed && !is_unreachable) /* The next poll repeats the request. */
@@ -193,7 +193,7 @@ static void set_ticket(struct hosted_forwarder *f, struct source *s, uint64_t ti
     s->read = s->settling = s->settled = (struct progress){.seq = 0};
 }
 
-/* Opens the queue, unless it is open with the same filters. */
+/* Opens the forwarding queue in the source, unless it is open with the same filters. */
 static void follow(struct hosted_forwarder *f, struct source *s)
 {
     char label[QUEUE_LABEL_MAX], name[QUEUE_NAME], inbox[MQTT_BRIDGE_SUBJECT_MAX];
@@ -256,7 +256,7 @@ static bool drop_site(void *forwarder, struct table_link *link)
     return false;
 }
 
-/* The source's deliveries take the bridge of the last `follow`, so another bridge needs another one. */
+/* Deliveries take the bridge of the last `follow` request, so a change of bridge needs a new request. */
 static void choose_bridge(struct hosted_forwarder *f, struct source *s)
 {
     if (s->account != NULL)
@@ -298,7 +298,7 @@ static void listen_in(const struct hosted_forwarder *f, struct account *a, const
            js_subscribe(box, a, &subs[2], HOSTED_TAG_QUEUES, MQTT_HELLO));
 }
 
-/* Returns the source, which it starts to follow if it is new. Returns NULL if there is no room for it. */
+/* Returns the source with this target, or NULL without room for it. Starts to read a new source's queue. */
 static struct source *add_source(struct hosted_forwarder *f, slice target, struct account *a)
 {
     struct source *s = table_get(&f->sources, target);
@@ -313,7 +313,7 @@ static struct source *add_source(struct hosted_forwarder *f, slice target, struc
     memcpy(s->inbox, f->inbox, sizeof s->inbox);
     table_put(&f->sources, &s->item, slice_make(s->target, MQTT_TARGET));
     f->domains += a == NULL;
-    if (a != NULL) { /* That account's users can see the inbox. */
+    if (a != NULL) { /* The source account's users can see the inbox, so it gets a random one of its own. */
         new_inbox(f, s->inbox);
         listen_in(f, a, s->inbox, s->subs);
     }
@@ -340,7 +340,7 @@ static void add_hubs(struct hosted_forwarder *f)
         add_domain(f, slice_make(hub, sizeof hub));
 }
 
-/* `is_sweeping` says that keep_if_imported follows. */
+/* Adds an account as a source. `is_sweeping` says that keep_source_if_imported runs next. */
 static void add_account(struct hosted_forwarder *f, struct account *a, bool is_sweeping)
 {
     char target[MQTT_TARGET] = {MQTT_TARGET_ACCOUNT};
@@ -351,7 +351,7 @@ static void add_account(struct hosted_forwarder *f, struct account *a, bool is_s
         s->is_imported = is_sweeping && s->account == a;
 }
 
-/* The exporter of a service has stored responses only if it follows this stream for the requests. */
+/* A service's exporter has stored responses only if it reads the requests from this stream. */
 static void add_responders(struct hosted_forwarder *f, bool is_sweeping)
 {
     const struct share *own = account_share(f->stream->account);
@@ -390,7 +390,7 @@ static bool drop_source(void *forwarder, struct table_link *link)
 
 /* The queue of an import that is gone is deleted. If that request is lost, the queue stays within its limit.
  */
-static bool keep_if_imported(void *forwarder, struct table_link *link)
+static bool keep_source_if_imported(void *forwarder, struct table_link *link)
 {
     struct source *s = CONTAINER_OF(link, struct source, item.link);
     char label[QUEUE_LABEL_MAX], name[QUEUE_NAME];
@@ -422,7 +422,7 @@ static void find_imports(struct hosted_forwarder *f, const struct accounts *all)
         }
     }
     add_responders(f, true);
-    table_sweep(&f->sources, keep_if_imported, f);
+    table_sweep(&f->sources, keep_source_if_imported, f);
     f->generation = accounts_generation(all);
     f->filters_are_due = true;
 }
@@ -446,8 +446,9 @@ static struct mqtt_want *mark(struct hosted_forwarder *f, enum mqtt_target kind,
     return w;
 }
 
-/* A domain that follows this one is a neighbour, so this one follows it too. */
-static void mark_follower(void *forwarder, slice target, slice own_reply)
+/* Subscribes to the marker (mqtt/delivery/forward.h) of a stream that reads a queue of this one. If it is
+ * another domain's, this stream reads that domain's queue too. */
+static void subscribe_follower_marker(void *forwarder, slice target, slice own_reply)
 {
     const char *hash = (const char *)target.ptr + 1;
     struct hosted_forwarder *f = forwarder;
@@ -471,7 +472,7 @@ static void renew_markers(struct hosted_forwarder *f)
     f->markers_at++;
     f->markers_are_due = f->has_new_follower = false;
     f->is_mixed = hosted_forward_has_older_server(f->stream);
-    queues_report_followers(f->queues, mark_follower, f);
+    queues_report_followers(f->queues, subscribe_follower_marker, f);
     EACH_SOURCE(f, s)
     {
         if (s->account == NULL && s->taken + s->ticket != 0)
@@ -482,17 +483,17 @@ static void renew_markers(struct hosted_forwarder *f)
 
 /* An older server that joins may lead an importer's stream, whose subscribers would then wait in vain. So
  * imports go back to the direct copy. A queue ends once its follower has taken all that it holds. */
-static void heed_older_servers(struct hosted_forwarder *f, int64_t now)
+static void fall_back_for_older_servers(struct hosted_forwarder *f, int64_t now)
 {
     const bool is_mixed = hosted_forward_has_older_server(f->stream);
     f->markers_are_due |= is_mixed != f->is_mixed;
-    f->has_ending_followers = is_mixed && queues_end_account_followers(f->queues, now);
+    f->has_ending_followers = is_mixed && queues_delete_empty_account_queues(f->queues, now);
 }
 
 /* ---- what a source sends ---- */
 
 /* Returns the number after this key in a reply of the queues, or 0. */
-static uint64_t number_after(slice reply, const char *key)
+static uint64_t json_number_after(slice reply, const char *key)
 {
     const uint8_t *at = memmem(slice_ptr(reply), reply.len, key, strlen(key)), *end = reply.ptr + reply.len;
     uint64_t n = 0;
@@ -512,9 +513,10 @@ static void take_key(struct source *s, slice reply)
 
 static void on_reply(struct hosted_forwarder *f, struct source *s, slice reply)
 {
-    const uint64_t ticket = number_after(reply, "\"ticket\":"), refused = number_after(reply, "\"seq\":");
+    const uint64_t ticket = json_number_after(reply, "\"ticket\":"),
+                   refused = json_number_after(reply, "\"seq\":");
     if (ticket == 0) {
-        if (s->ticket != 0 && refused == s->ticket) { /* The refusal of an ack names its ticket. */
+        if (s->ticket != 0 && refused == s->ticket) { /* A refused ack's reply names its ticket. */
             set_ticket(f, s, 0);
             follow(f, s);
         }
@@ -529,8 +531,8 @@ static void on_reply(struct hosted_forwarder *f, struct source *s, slice reply)
         mark(f, MQTT_TARGET_FOLLOWED, s->target + 1, SLICE_EMPTY);
 }
 
-/* Other domains that have no forwarding queue get the message as they would from its publisher. */
-static void pass_on(struct hosted_stream *h, const struct stream_message *m)
+/* Sends the message to the other domains that have no forwarding queue, as its publisher would. */
+static void send_to_domains_without_queue(struct hosted_stream *h, const struct stream_message *m)
 {
     h->ingest.ignores_own = true;
     js_shard_send(h->shard, h->account,
@@ -552,7 +554,7 @@ static enum queues_verdict store_copy(struct hosted_forwarder *f, const struct s
                                   : may_go_on ? queues_store_forwarded(f->queues, &m, &why, now)
                                               : QUEUES_NEVER;
     if (v == QUEUES_STORED)
-        pass_on(f->stream, &m);
+        send_to_domains_without_queue(f->stream, &m);
     if (v == QUEUES_NEVER)
         warn(f, "is dropped", why.text);
     if (v == QUEUES_NO_ROOM)
@@ -560,7 +562,8 @@ static enum queues_verdict store_copy(struct hosted_forwarder *f, const struct s
     return v;
 }
 
-/* A queue is one more way into the account. It does not know the login of a domain's leaf connection. */
+/* Stores a copy after applying `stamp_publisher`, as for any other message that enters the account. The login
+ * of a domain's leaf connection is not known here. */
 static enum queues_verdict store_stamped_copy(struct hosted_forwarder *f, const struct source *s,
                                               const struct forward_message *original, enum forward_way way,
                                               struct stream_message m, int64_t now)
@@ -571,8 +574,9 @@ static enum queues_verdict store_stamped_copy(struct hosted_forwarder *f, const 
     if (!stamp_is_on(share))
         return store_copy(f, s, original, way, m, now);
     const struct message *stamped =
-        s->account != NULL ? stamp_imported(share, &copy, account_share(s->account), original->subject, &room)
-                           : stamp_removed(&copy, &room);
+        s->account != NULL
+            ? stamp_on_import(share, &copy, account_share(s->account), original->subject, &room)
+            : stamp_removed(&copy, &room);
     m.hdr = stamped != NULL ? stamped->hdr : SLICE_EMPTY;
     const enum queues_verdict v = stamped != NULL ? store_copy(f, s, original, way, m, now) : QUEUES_NO_ROOM;
     stamp_release(&room);
@@ -681,7 +685,7 @@ bool hosted_forward_take(struct hosted_forwarder *f, const struct internal_msg *
         struct table_item *item = table_get(&f->tickets, slice_make(&ack.delivered, sizeof ack.delivered));
         struct source *s = item != NULL ? CONTAINER_OF(item, struct source, by_ticket) : NULL;
         *taken = s == NULL || !slice_eq_str(inbox, s->inbox) || on_delivery(f, s, &ack, l, now);
-    } else if (f->poll_at > now + POLL / 100) { /* A stream has said hello, or its leader has stepped down. */
+    } else if (f->poll_at > now + POLL / 100) { /* a hello, or a leader's step-down */
         f->poll_at = slice_eq_str(l->subject, MQTT_HELLO) ? now : now + POLL / 4;
     }
     return true;
@@ -718,7 +722,7 @@ static bool is_other_listener(const struct hosted_forwarder *f, const struct sub
 
 /* Returns whether another domain or account waits for MQTT_HELLO. A wildcard does not count, so that the
  * clients and streams of an account without such neighbours never get it. */
-static bool has_listener(const struct hosted_forwarder *f)
+static bool has_hello_listener(const struct hosted_forwarder *f)
 {
     const struct sublist_result *r =
         delivery_match(f->stream->shard->delivery, f->stream->account, SLICE_LIT(MQTT_HELLO));
@@ -734,7 +738,7 @@ static void poll_sources(struct hosted_forwarder *f, int64_t now)
     struct hosted_stream *h = f->stream;
     f->poll_at = now + POLL;
     f->markers_are_due |= f->has_new_follower;
-    heed_older_servers(f, now);
+    fall_back_for_older_servers(f, now);
     listen_in(f, h->account, f->inbox, f->subs);
     js_subscribe(&h->box, h->account, &f->subs[3], HOSTED_TAG_QUEUES, MQTT_DOMAINS "%.8s", f->domain);
     EACH_SOURCE(f, s)
@@ -748,7 +752,7 @@ static void poll_sources(struct hosted_forwarder *f, int64_t now)
             follow(f, s);
     }
     add_hubs(f);
-    if (now < f->hello_at || !has_listener(f))
+    if (now < f->hello_at || !has_hello_listener(f))
         return;
     f->hello_at = now + (f->domains > 0 ? HELLO_APART : POLL);
     js_shard_send(h->shard, h->account,

@@ -15,7 +15,7 @@
 struct hosted_forwarder;
 struct queues;
 
-/* `wants` has the filters of an edge server, and is NULL on any other. */
+/* Creates the forwarder. `wants` has the filters of an edge server, and is NULL on any other. */
 struct hosted_forwarder *hosted_forward_new(struct hosted_stream *, struct queues *,
                                             const struct table *wants, uint64_t seed);
 void hosted_forward_free(struct hosted_forwarder *);
@@ -24,29 +24,29 @@ void hosted_forward_free(struct hosted_forwarder *);
 bool hosted_forward_take(struct hosted_forwarder *, const struct internal_msg *, int64_t now, bool *taken);
 /* Call it after each turn of the queues. Returns when it is due again, or STORE_TIME_NONE. */
 int64_t hosted_forward_turn(struct hosted_forwarder *, bool wants_have_changed, int64_t now);
-/* Does what forward_responses_key does. */
+/* Writes the key for the account with this target. Returns false if the secret could not be recorded. */
 bool hosted_forward_reply_key(struct hosted_forwarder *, slice target, uint8_t key[SEALED_KEY]);
 
-/* A message that a source has delivered. */
+/* A message that the forwarding queue of another domain or account has delivered. */
 struct forward_message {
-    struct account *from; /* NULL: the source is a domain */
-    slice target;         /* of the source */
-    const uint8_t *key;   /* with which this stream seals the source's Response Topics, or NULL */
+    struct account *from; /* the account that it comes from; NULL for a domain */
+    slice target;         /* identifies that domain or account (enum mqtt_target and a hash) */
+    const uint8_t *key;   /* the key with which this stream encrypts the sender's Response Topics, or NULL */
     slice subject, hdr, data;
-    int64_t stored_at; /* by the wall clock of the source */
+    int64_t stored_at; /* when the sending stream stored it, by that stream's wall clock */
 };
 
-/* ==== streams.c: a Go server or an earlier release neither follows nor heeds a marker. */
+/* ==== mqtt/node/streams.c: Go servers and earlier releases do not support forwarding queues. */
 
-/* Returns whether the stream's replicas and all online servers of its domain are known to take part. */
+/* Returns whether the stream's replicas and its domain's online servers are known to forward. */
 bool hosted_forward_is_supported(const struct hosted_stream *);
-/* Returns whether an online server is known not to take part. One that has not reported yet does not count.
- */
+/* Returns whether an online server is known not to support forwarding queues. One that has not reported yet
+ * does not count. */
 bool hosted_forward_has_older_server(const struct hosted_stream *);
 
 /* ==== forward_responses.c. `term` is that of the queues, for which the state is loaded from the facts. */
 
-/* It starts as {.deadlines.seed = random}. */
+/* The state of the stored responses that reach this account. Initialize it as {.deadlines.seed = random}. */
 struct forward_responses {
     uint64_t term;
     struct table deadlines;
@@ -60,15 +60,14 @@ bool forward_responses_key(struct forward_responses *, struct hosted_stream *, u
                            uint8_t out[SEALED_KEY]);
 
 enum forward_response { FORWARD_NO_RESPONSE, FORWARD_LATE_RESPONSE, FORWARD_RESPONSE_PASSES };
-/* Judges a message, and moves the deadline for the next response. A repeated call has the same result. The
- * slices of *reply lie in `room`, which the caller frees. */
+/* Decides whether a forwarded message is a valid response, and moves the deadline for the next response. A
+ * repeated call has the same result. The slices of *reply lie in `room`, which the caller frees. */
 enum forward_response forward_responses_take(struct forward_responses *, struct hosted_stream *,
                                              uint64_t term, const struct forward_message *,
                                              struct byte_buf *room, struct sealed_reply *reply);
 
-/* Returns the time up to which the messages of a source have been taken, or INT64_MAX if it is gone. */
+/* Returns the time up to which a forwarding queue's messages are stored here, or INT64_MAX if it is gone. */
 typedef int64_t forward_time_fn(void *ctx, slice target);
-/* Forgets the deadlines that have passed. */
 void forward_responses_sweep(struct forward_responses *, struct hosted_stream *, uint64_t term,
                              forward_time_fn *, void *ctx);
 void forward_responses_free(struct forward_responses *);
@@ -80,7 +79,7 @@ void forward_responses_free(struct forward_responses *);
 void forward_write_filters(const struct hosted_stream *, const struct account *from,
                            const struct table *wants, struct byte_buf *out);
 
-/* A singleton's response gets the message ID of its reply subject. */
+/* How a forwarded copy reaches this account. A single response gets the message ID of its reply subject. */
 enum forward_way {
     FORWARD_DOMAIN,
     FORWARD_STREAM_IMPORT,

@@ -13,12 +13,12 @@
 #include <midge/headers.h>
 #include <sodium.h>
 
-/* Snapshots carry all facts, so the deadlines beyond these stay in memory. */
+/* The most deadlines that are stored as facts. Every snapshot has all facts, so the rest stay in memory. */
 enum { DEADLINE_FACTS_MAX = 65536, NAME = MQTT_TARGET + SEALED_ID };
 
 struct deadline {
     struct table_item item; /* Must be the first member. The key is `name`. */
-    int64_t at;             /* 0: the responses have ended */
+    int64_t at;             /* the deadline of the next response; 0: the responses have ended */
     int64_t keep_until;
     bool has_fact;
     char name[NAME]; /* the responder's target, and the ID of the reply subject */
@@ -32,7 +32,7 @@ static void derive_key(const struct forward_responses *r, slice target, uint8_t 
     crypto_generichash(out, SEALED_KEY, target.ptr, target.len, r->secret, sizeof r->secret);
 }
 
-/* The queues may answer a follower before the forwarder's first turn of a term. */
+/* Loads the state for a new leadership term. The queues may need the key before the first turn. */
 static void enter_term(struct forward_responses *r, const struct hosted_stream *h, uint64_t term)
 {
     const struct facts *facts = stream_facts(h->engine);
@@ -72,7 +72,7 @@ bool forward_responses_key(struct forward_responses *r, struct hosted_stream *h,
 
 /* ---- deadlines ---- */
 
-static int64_t later_by(int64_t time, int64_t span)
+static int64_t add_time_span(int64_t time, int64_t span)
 {
     return span < INT64_MAX - time ? time + span : INT64_MAX;
 }
@@ -107,7 +107,7 @@ struct sweep {
     void *ctx;
 };
 
-static bool keep_if_open(void *sweep, struct table_link *link)
+static bool keep_unexpired_deadline(void *sweep, struct table_link *link)
 {
     const struct sweep *s = sweep;
     struct deadline *x = CONTAINER_OF(link, struct deadline, item.link);
@@ -122,7 +122,7 @@ void forward_responses_sweep(struct forward_responses *r, struct hosted_stream *
                              forward_time_fn *time_of, void *ctx)
 {
     enter_term(r, h, term);
-    table_sweep(&r->deadlines, keep_if_open, &(struct sweep){h, time_of, ctx});
+    table_sweep(&r->deadlines, keep_unexpired_deadline, &(struct sweep){h, time_of, ctx});
 }
 
 void forward_responses_free(struct forward_responses *r)
@@ -134,7 +134,8 @@ void forward_responses_free(struct forward_responses *r)
 
 /* ---- responses ---- */
 
-/* As for live ones, only a single response that ends the exchange passes a withdrawn import. */
+/* Returns whether the import allows the response. As for live responses, only a single one that ends the
+ * exchange passes an import that has been withdrawn. */
 static bool is_granted(const struct hosted_stream *h, const struct forward_message *m,
                        const struct sealed_reply *reply)
 {
@@ -144,7 +145,7 @@ static bool is_granted(const struct hosted_stream *h, const struct forward_messa
            import_sealed_is_granted(reply, m->from, h->account);
 }
 
-/* A token that does not open is that of another domain's stream, or forged. */
+/* A reply token that cannot be decrypted belongs to another domain's stream, or is forged. */
 enum forward_response forward_responses_take(struct forward_responses *r, struct hosted_stream *h,
                                              uint64_t term, const struct forward_message *m,
                                              struct byte_buf *room, struct sealed_reply *reply)
@@ -165,7 +166,8 @@ enum forward_response forward_responses_take(struct forward_responses *r, struct
     const struct deadline *moved = table_get(&r->deadlines, slice_make(name, NAME));
     if (m->stored_at > (moved != NULL ? moved->at : reply->deadline))
         return is_note ? FORWARD_NO_RESPONSE : FORWARD_LATE_RESPONSE;
-    const int64_t next = later_by(later_by(m->stored_at, is_note ? SEALED_NOTE_SPAN : 0), reply->threshold);
+    const int64_t next =
+        add_time_span(add_time_span(m->stored_at, is_note ? SEALED_NOTE_SPAN : 0), reply->threshold);
     if (reply->response != SHARE_SINGLETON)
         move_deadline(r, h, name, reply->deadline, is_note && slice_eq_str(m->data, SEALED_END) ? 0 : next);
     return is_note ? FORWARD_NO_RESPONSE : FORWARD_RESPONSE_PASSES;

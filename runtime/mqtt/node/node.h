@@ -26,10 +26,10 @@ void hosted_queues_turn(struct hosted_stream *, int64_t now);
 void hosted_queues_find_problems(const struct hosted_stream *, const struct finding_sink *);
 enum mqtt_ingress hosted_mqtt_screen(const struct hosted_stream *, const struct delivery *,
                                      const struct origin *, const struct message *);
-slice hosted_mqtt_mark_unvouched(slice hdr, struct byte_buf *out);
+slice hosted_mqtt_mark_foreign_reply(slice hdr, struct byte_buf *out);
 bool hosted_mqtt_publish(struct hosted_stream *, struct stream_publish *, int64_t now);
 bool hosted_mqtt_republished(struct hosted_stream *, const struct stream_message *);
 bool hosted_queues_admit(struct hosted_stream *);
-int64_t hosted_mqtt_overdraft(const struct hosted_stream *, int64_t bytes, int64_t limit, int64_t most);
+int64_t hosted_mqtt_allowed_excess(const struct hosted_stream *, int64_t bytes, int64_t limit, int64_t most);
 
 #endif

@@ -119,8 +119,8 @@ static struct queues_share share_of(int64_t limit, int64_t used, int64_t own)
                : (struct queues_share){0, 0};
 }
 
-/* Updates the shares of the other replicas' servers. A peer's reported usage includes its replica, so this
- * replica's size is subtracted when the report arrives. With a tier the report also includes a cache of
+/* Updates the storage quotas of the other replicas' servers. A peer's reported usage includes its replica, so
+ * this replica's size is subtracted when the report arrives. With a tier the report also includes a cache of
  * unknown size. */
 static void sample_shares(struct hosted_stream *h, const struct raft_group *g, int64_t now)
 {
@@ -162,10 +162,10 @@ static struct queues_share smallest_share(void *ctx)
     return least;
 }
 
-/* `own` is this server. */
+/* Returns whether the peer has a feature. `own` is this server. */
 typedef bool peer_feature_fn(const struct js_peer *, const struct js_peer *own);
 
-static bool knows_queues(const struct js_peer *p, const struct js_peer *)
+static bool supports_queues(const struct js_peer *p, const struct js_peer *)
 {
     return p->is_midge;
 }
@@ -178,7 +178,7 @@ static bool has_other_streams(const struct js_peer *p, const struct js_peer *own
            (p->is_outsider || (p->cluster.len == 0 && !p->is_midge) || !slice_eq(p->domain, own->domain));
 }
 
-static bool knows_forwarding(const struct js_peer *p, const struct js_peer *own)
+static bool supports_forwarding(const struct js_peer *p, const struct js_peer *own)
 {
     return p->is_midge || has_other_streams(p, own);
 }
@@ -200,12 +200,12 @@ static const struct js_peer *find_older(const struct js_cluster *c, peer_feature
 static slice older_server(void *ctx)
 {
     const struct js_peer *p =
-        find_older(((const struct hosted_stream *)ctx)->shard->node->cluster, knows_queues);
+        find_older(((const struct hosted_stream *)ctx)->shard->node->cluster, supports_queues);
     return p != NULL && p->reported_at != 0 ? p->name : SLICE_EMPTY;
 }
 
 /* Returns whether the stream's replicas and all online servers have the feature. */
-static bool all_servers_know(const struct hosted_stream *h, peer_feature_fn *knows)
+static bool all_servers_support(const struct hosted_stream *h, peer_feature_fn *knows)
 {
     const struct js_cluster *c = h->shard->node->cluster;
     if (c == NULL)
@@ -225,17 +225,17 @@ static bool all_servers_know(const struct hosted_stream *h, peer_feature_fn *kno
 
 static bool is_supported(void *ctx)
 {
-    return all_servers_know(ctx, knows_queues);
+    return all_servers_support(ctx, supports_queues);
 }
 
 static bool may_forward(void *ctx)
 {
-    return all_servers_know(ctx, knows_forwarding);
+    return all_servers_support(ctx, supports_forwarding);
 }
 
 bool hosted_forward_is_supported(const struct hosted_stream *h)
 {
-    return all_servers_know(h, knows_forwarding);
+    return all_servers_support(h, supports_forwarding);
 }
 
 bool hosted_forward_has_older_server(const struct hosted_stream *h)
@@ -244,7 +244,7 @@ bool hosted_forward_has_older_server(const struct hosted_stream *h)
     const struct js_peers *peers = c != NULL ? js_cluster_peers(c) : NULL;
     for (size_t i = 0; peers != NULL && i < peers->count; i++) {
         const struct js_peer *p = &peers->list[i];
-        if (p->online && p->reported_at != 0 && !knows_forwarding(p, peers->list))
+        if (p->online && p->reported_at != 0 && !supports_forwarding(p, peers->list))
             return true;
     }
     return false;
@@ -261,7 +261,7 @@ void hosted_queues_find_problems(const struct hosted_stream *h, const struct fin
 {
     char text[FINDING_DETAIL_MAX];
     struct codec_out names = codec_out_on(text, sizeof text);
-    if (h->mqtt.queues != NULL && queues_name_hoarders(h->mqtt.queues->engine, &names))
+    if (h->mqtt.queues != NULL && queues_name_largest(h->mqtt.queues->engine, &names))
         problem_report(sink, PROBLEM_MQTT_FILLING, (struct finding){.account = h->account->name}, "%.*s",
                        LOG_SLICE(codec_out_slice(&names)));
     if (h->mqtt.queues != NULL && h->mqtt.queues->dropped > 0)
@@ -276,12 +276,12 @@ static void warn(void *ctx, const char *line)
     log_wrn(h->shard->node->options.log, "MQTT account \"%.*s\": %s", LOG_SLICE(h->account->name), line);
 }
 
-static bool captures(void *ctx, slice subject)
+static bool account_captures_subject(void *ctx, slice subject)
 {
     const struct hosted_stream *h = ctx;
     struct catalog *catalog = h->shard->node->meta;
     bool unused;
-    return subject.len == 0 ? catalog_has_captors(catalog, h->account->name)
+    return subject.len == 0 ? catalog_has_capturing_streams(catalog, h->account->name)
                             : catalog_find_captor(catalog, h->account->name, subject, &unused) != 0;
 }
 
@@ -357,7 +357,7 @@ void hosted_queues_open(struct hosted_stream *h)
     const struct queues_sink sink = {h,           reply,          deliver,
                                      room,        smallest_share, is_supported,
                                      may_forward, older_server,   register_filter_interest,
-                                     count_drop,  warn,           captures,
+                                     count_drop,  warn,           account_captures_subject,
                                      reply_key};
     uint64_t seed;
     char hash[MQTT_NAME_HASH];
@@ -531,9 +531,9 @@ void hosted_queues_turn(struct hosted_stream *h, int64_t now)
         js_shard_arm(h->shard, &h->mqtt.queues->timer, due, on_timer, h);
 }
 
-/* Returns whether the queues have all that they may take of a store that other streams use too. Queues that
- * give way begin to drop messages at 90 %, which those for other domains always do. */
-static bool has_whole_share(struct hosted_stream *h)
+/* Returns whether the queues have used all their quota in a store that other streams use too. Queues that may
+ * drop messages, as forwarding queues always may, begin to do so at 90 %. */
+static bool has_used_whole_quota(struct hosted_stream *h)
 {
     const struct js_node *n = h->shard->node;
     if (atomic_load_explicit(&n->other_streams, memory_order_relaxed) == 0 || n->queues_give_way_to_all)
@@ -546,7 +546,7 @@ static bool has_whole_share(struct hosted_stream *h)
 bool hosted_queues_admit(struct hosted_stream *h)
 {
     const bool keeps_logins = queues_admit(h->mqtt.queues->engine);
-    if (keeps_logins && !has_whole_share(h))
+    if (keeps_logins && !has_used_whole_quota(h))
         return true;
     log_limited_key(
         h->shard->node->options.log, LOG_WRN, SLICE_LIT("mqtt reserve"),
@@ -578,8 +578,8 @@ enum mqtt_ingress hosted_mqtt_screen(const struct hosted_stream *h, const struct
                : MQTT_INGRESS_MARK;
 }
 
-/* The mark follows the first two lines, which others read by their position. */
-slice hosted_mqtt_mark_unvouched(slice hdr, struct byte_buf *out)
+/* The MQTT_UNVOUCHED header goes after the first two lines, which other code reads by their position. */
+slice hosted_mqtt_mark_foreign_reply(slice hdr, struct byte_buf *out)
 {
     size_t at = 0;
     for (unsigned lines = 0; at < hdr.len && lines < 2; at++)
@@ -590,9 +590,9 @@ slice hosted_mqtt_mark_unvouched(slice hdr, struct byte_buf *out)
     return buf_view(out);
 }
 
-/* The overdraft lets MQTT clients log in, and remove retained values; takes_reserve refuses new values.
+/* Exceeding the limit lets MQTT clients log in, and remove retained values; takes_reserve refuses new values.
  * Session records that are within it by themselves always pass, as they must after the limit was lowered. */
-int64_t hosted_mqtt_overdraft(const struct hosted_stream *h, int64_t bytes, int64_t limit, int64_t most)
+int64_t hosted_mqtt_allowed_excess(const struct hosted_stream *h, int64_t bytes, int64_t limit, int64_t most)
 {
     const bool has_one = stream_config(h->engine)->storage != STORE_MEMORY && limit > 0;
     if (h->kind != STREAM_KIND_MQTT_SESSIONS)

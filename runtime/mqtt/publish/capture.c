@@ -23,7 +23,7 @@ struct capture {
     struct mqtt_piped piped; /* first */
     struct mqtt_capture_lane *lane;
     struct mqtt_ack *ack;
-    uint64_t id; /* 0: the stream cannot recognize a repeat */
+    uint64_t id; /* the message's ID; 0: the stream cannot recognize a repeat */
     bool was_taken;
 };
 
@@ -37,8 +37,8 @@ struct mqtt_capture_lane {
     bool has_repeated;
 };
 
-static struct mqtt_captor find_captor(const struct mqtt_account *a, const struct mqtt_settings *settings,
-                                      slice subject)
+static struct mqtt_captor find_capturing_stream(const struct mqtt_account *a,
+                                                const struct mqtt_settings *settings, slice subject)
 {
     struct mqtt_captor c = settings->find_captor(settings->cluster_ctx, a->account->name, subject);
     if (c.stream == 0 && (!c.is_certain || a->store_is_remote) && a->link.has_captors)
@@ -56,18 +56,18 @@ static struct mqtt_ack *ack_of(const struct mqtt_piped *p)
 
 struct mqtt_capture_trial {
     struct mqtt_ack *ack;
-    struct mqtt_session *session; /* held while there is a copy */
-    struct mqtt_message *copy;    /* for the sessions, or NULL */
-    uint64_t bit;                 /* of mqtt_captures.accepted */
+    struct mqtt_session *session; /* a reference, held while `copy` is set */
+    struct mqtt_message *copy;    /* the copy for the sessions, or NULL */
+    uint64_t bit;                 /* the stream's bit in mqtt_captures.accepted */
 };
 
-static bool is_on_trial(const struct mqtt_ack *a)
+static bool awaits_first_stream_reply(const struct mqtt_ack *a)
 {
     const struct mqtt_capture_trial *t = mqtt_of(a->client)->captures.trial;
     return t != NULL && t->ack == a;
 }
 
-static void begin_trial(struct mqtt_ack *a, uint32_t key)
+static void begin_first_message_wait(struct mqtt_ack *a, uint32_t key)
 {
     struct mqtt_captures *all = &mqtt_of(a->client)->captures;
     const uint64_t bit = UINT64_C(1) << (key >> 1) % 64;
@@ -80,7 +80,7 @@ static void begin_trial(struct mqtt_ack *a, uint32_t key)
 
 bool mqtt_capture_defer(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy)
 {
-    if (copy == NULL || !is_on_trial(a))
+    if (copy == NULL || !awaits_first_stream_reply(a))
         return false;
     struct mqtt_capture_trial *t = mqtt_of(a->client)->captures.trial;
     t->session = s;
@@ -90,13 +90,13 @@ bool mqtt_capture_defer(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_
     return true;
 }
 
-/* Ends the trial of this acknowledgement, if it has one. The caller holds a wait. The client's next packets
- * are handled before this returns, and may add captures. */
-static void end_trial(struct mqtt_ack *a, bool is_refused)
+/* Ends the wait for the stream's reply to a connection's first message, if `a` has one. The caller holds a
+ * wait on `a`. The client's next packets are handled before this returns, and may add captures. */
+static void end_first_message_wait(struct mqtt_ack *a, bool is_refused)
 {
     struct client *c = a->client;
     struct mqtt_captures *all = &mqtt_of(c)->captures;
-    if (!is_on_trial(a))
+    if (!awaits_first_stream_reply(a))
         return;
     const struct mqtt_capture_trial t = *all->trial;
     free(all->trial);
@@ -135,7 +135,7 @@ static void report_failure(struct mqtt_ack *a, const struct mqtt_js_response *an
         a->client->label, mqtt_error_text(&answer->error, why), LOG_SLICE(answer->stream));
     if (!stays_connected(a, answer->outcome)) {
         mqtt_ack_fail(a, answer);
-        end_trial(a, true);
+        end_first_message_wait(a, true);
     } else if (a->type == CODEC_MQTT_PUBACK) {
         a->reason = answer->outcome == MQTT_FULL ? MQTT_QUOTA : MQTT_UNSPECIFIED;
     }
@@ -188,13 +188,13 @@ static bool send_attempt(struct capture *x, enum mqtt_attempt attempt, struct or
     return true;
 }
 
-/* The capture ends if its stream no longer exists. After an allocation failure the next check repeats it. */
+/* Resends a message, or ends it if its stream is gone. After an allocation failure the next check retries. */
 static void repeat(struct capture *x)
 {
     const struct mqtt_account *a = mqtt_of(x->lane->client)->account;
     const struct mqtt_settings settings = mqtt_settings_now(a->host);
     const struct mqtt_message *m = x->piped.message;
-    const struct mqtt_captor captor = find_captor(a, &settings, m->subject);
+    const struct mqtt_captor captor = find_capturing_stream(a, &settings, m->subject);
     x->piped.has_ended = captor.stream == 0;
     if (!x->piped.has_ended && (x->piped.call == NULL || x->id != 0 || !x->was_taken))
         (void)send_attempt(x, MQTT_ATTEMPT_REPEAT, &(struct origin){.from = FROM_INTERNAL},
@@ -209,7 +209,7 @@ static void free_lane(struct mqtt_capture_lane *l)
     free(l);
 }
 
-/* Settles the first capture's acknowledgement, which may add captures. */
+/* Settles the acknowledgement of the first message in the queue. That may add further messages. */
 static void end_first(struct mqtt_capture_lane *l)
 {
     struct capture *x = (struct capture *)l->pipe.first;
@@ -218,7 +218,7 @@ static void end_first(struct mqtt_capture_lane *l)
     mqtt_of(l->client)->captures.bytes -= x->piped.size;
     mqtt_message_drop(x->piped.message);
     free(x);
-    end_trial(a, false);
+    end_first_message_wait(a, false);
     mqtt_ack_settle(a);
 }
 
@@ -256,8 +256,8 @@ static void give_up(struct mqtt_capture_lane *l, const char *why, bool is_timeou
     advance(l);
 }
 
-/* A client that has gone sends its message of QoS 1 again. A released one is the server's, until the
- * client returns to repeat the PUBREL. */
+/* Returns whether nobody needs the queue any more. A client that has gone sends its QoS 1 message again. The
+ * server is responsible for a released QoS 2 message until the client returns to repeat the PUBREL. */
 static bool is_abandoned(const struct mqtt_capture_lane *l)
 {
     for (const struct mqtt_piped *p = l->pipe.first; p != NULL; p = p->next) {
@@ -273,7 +273,7 @@ static void on_tick(void *ctx, const struct mqtt_reply *)
     struct capture *x = (struct capture *)l->pipe.first;
     const int64_t waited = mqtt_pipeline_waited(&l->pipe);
     for (const struct mqtt_piped *p = l->pipe.first; waited >= MQTT_SILENCE && p != NULL; p = p->next)
-        end_trial(ack_of(p), false);
+        end_first_message_wait(ack_of(p), false);
     if (is_abandoned(l) || !mqtt_pipeline_pause(&l->pipe, TICK, on_tick)) {
         give_up(l, mqtt_why_unsent(l->pipe.loop), false);
     } else if (waited >= mqtt_of(l->client)->host->api_timeout) {
@@ -292,10 +292,10 @@ static void on_reply(void *ctx, const struct mqtt_reply *reply)
     struct mqtt_capture_lane *l = x->lane;
     SCOPED_RESPONSE answer;
     const bool stored = is_stored(reply, &answer);
-    /* A disconnect before the earlier acknowledgements would make the client repeat their messages too. */
-    const bool is_final =
-        answer.outcome != MQTT_TRANSIENT && (answer.outcome != MQTT_FULL || !is_on_trial(x->ack) ||
-                                             x->ack->dropped || mqtt_of(l->client)->acks == x->ack);
+    /* A disconnect before the earlier acks are sent would make the client repeat those messages too. */
+    const bool is_final = answer.outcome != MQTT_TRANSIENT &&
+                          (answer.outcome != MQTT_FULL || !awaits_first_stream_reply(x->ack) ||
+                           x->ack->dropped || mqtt_of(l->client)->acks == x->ack);
     x->piped.has_ended |= stored || is_final;
     if (!stored && is_final)
         report_failure(x->ack, &answer);
@@ -351,7 +351,7 @@ static bool begin_capture(struct origin *from, struct message *m, struct mqtt_ac
     QUEUE_APPEND(&l->pipe, &x->piped, next);
     all->bytes += x->piped.size;
     mqtt_ack_wait(a);
-    begin_trial(a, captor.stream);
+    begin_first_message_wait(a, captor.stream);
     return send_attempt(x,
                         how.is_repeat      ? MQTT_ATTEMPT_REPEAT
                         : m->reply.len > 0 ? MQTT_ATTEMPT_REQUEST
@@ -361,12 +361,12 @@ static bool begin_capture(struct origin *from, struct message *m, struct mqtt_ac
 
 /* ---- confirmed_subjects ---- */
 
-static void on_confirmed(void *ctx, const struct mqtt_reply *reply)
+static void on_confirmed_subject_ack(void *ctx, const struct mqtt_reply *reply)
 {
     SCOPED_RESPONSE answer;
     if (!is_stored(reply, &answer))
         report_failure(ctx, &answer);
-    end_trial(ctx, false);
+    end_first_message_wait(ctx, false);
     mqtt_ack_settle(ctx);
 }
 
@@ -378,19 +378,20 @@ static bool is_listed(const struct mqtt_settings *settings, slice subject)
     return found;
 }
 
-/* Only a reply subject in the message itself reaches a stream of another domain or account. A repeat would
- * reach the subscribers too, so a short timeout leaves it to the client. */
-static bool publish_confirmed(const struct mqtt_publisher *s, struct message *m, struct mqtt_ack *a)
+/* For confirmed_subjects. Only a reply subject in the message itself reaches a stream of another domain or
+ * account. A resend would reach the subscribers too, so after a short timeout the client repeats it. */
+static bool publish_on_confirmed_subject(const struct mqtt_publisher *s, struct message *m,
+                                         struct mqtt_ack *a)
 {
     char room[MQTT_REPLY_MAX];
     const int64_t most = s->account->host->api_timeout;
     const struct mqtt_request q = {
         .kind = "CP", .timeout = most < MQTT_SHORT_RETRY_TIMEOUT ? most : MQTT_SHORT_RETRY_TIMEOUT};
-    m->reply = mqtt_expect_reply(s->account, s->loop, &q, on_confirmed, a, room);
+    m->reply = mqtt_expect_reply(s->account, s->loop, &q, on_confirmed_subject_ack, a, room);
     if (m->reply.len == 0)
         return false;
     mqtt_ack_wait(a);
-    begin_trial(a, 0);
+    begin_first_message_wait(a, 0);
     mqtt_deliver_live(s->account, s->loop, s->from, m);
     m->reply = SLICE_EMPTY;
     return true;
@@ -400,9 +401,9 @@ bool mqtt_publish_awaited(const struct mqtt_publisher *s, struct message *m, str
                           struct mqtt_live_copy how)
 {
     const struct mqtt_settings settings = mqtt_settings_now(s->account->host);
-    const struct mqtt_captor captor = find_captor(s->account, &settings, m->subject);
+    const struct mqtt_captor captor = find_capturing_stream(s->account, &settings, m->subject);
     if ((captor.stream == 0 || !captor.is_certain) && is_listed(&settings, m->subject))
-        return publish_confirmed(s, m, a);
+        return publish_on_confirmed_subject(s, m, a);
     if (captor.stream != 0)
         return begin_capture(s->from, m, a, how, captor);
     if (!how.is_repeat)

@@ -7,7 +7,7 @@
 struct held_ack {
     struct mqtt_account *account;
     struct net_loop *loop;
-    struct mqtt_pending_request *original, *copy; /* NULL once the reply has come */
+    struct mqtt_pending_request *original, *copy; /* Each request is NULL once its reply has come. */
     struct byte_buf ack;
     char publisher[];
 };
@@ -20,7 +20,7 @@ void mqtt_held_ack_free(struct held_ack *h)
     free(h);
 }
 
-static void pass_on(struct held_ack *h)
+static void forward_reply_to_publisher(struct held_ack *h)
 {
     if (!h->ack.failed)
         mqtt_publish_internal(h->account, h->loop, slice_str(h->publisher), SLICE_EMPTY, buf_view(&h->ack));
@@ -37,18 +37,18 @@ static bool waits_for_copy(const struct mqtt_reply *r)
     return answer.error.err_code == WRONG_STREAM;
 }
 
-static void on_original(void *ctx, const struct mqtt_reply *r)
+static void on_original_ack(void *ctx, const struct mqtt_reply *r)
 {
     struct held_ack *h = ctx;
     buf_slice(&h->ack, r->data);
     if (r->failed != NULL)
         mqtt_held_ack_free(h);
     else if (h->copy == NULL || !waits_for_copy(r))
-        pass_on(h);
+        forward_reply_to_publisher(h);
 }
 
-/* A repeat is of no use after a permanent refusal of the copy. */
-static void on_copy(void *ctx, const struct mqtt_reply *r)
+/* After a permanent refusal of the copy the publisher gets its reply too, because a repeat would not help. */
+static void on_copy_ack(void *ctx, const struct mqtt_reply *r)
 {
     struct held_ack *h = ctx;
     SCOPED_RESPONSE answer;
@@ -57,7 +57,7 @@ static void on_copy(void *ctx, const struct mqtt_reply *r)
     if (r->failed != NULL || !is_over)
         mqtt_held_ack_free(h);
     else if (h->original == NULL)
-        pass_on(h);
+        forward_reply_to_publisher(h);
 }
 
 struct held_ack *mqtt_hold_ack(struct mqtt_account *a, struct net_loop *l, struct mqtt_held_ack *held,
@@ -81,8 +81,8 @@ struct held_ack *mqtt_hold_ack(struct mqtt_account *a, struct net_loop *l, struc
                                           .hash = codec_out_slice(&middle),
                                           .timeout = timeout,
                                           .handle = &h->original};
-    *confirmation = mqtt_expect_reply(a, l, &copy, on_copy, h, room);
-    held->instead = mqtt_expect_reply(a, l, &original, on_original, h, held->room);
+    *confirmation = mqtt_expect_reply(a, l, &copy, on_copy_ack, h, room);
+    held->instead = mqtt_expect_reply(a, l, &original, on_original_ack, h, held->room);
     if (confirmation->len > 0 && held->instead.len > 0)
         return h;
     mqtt_held_ack_free(h);

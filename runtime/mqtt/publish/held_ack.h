@@ -11,7 +11,7 @@
 #include "mqtt/delivery/edge.h"
 #include "mqtt/core/core.h"
 
-/* The header of a mark (mqtt/upkeep/releases.c) whose message had no mapped copy. */
+/* This header in a release record (mqtt/upkeep/releases.c) says that the message had no mapped copy. */
 #define MQTT_UNCOPIED "Nmqtt-Uncopied"
 /* A write with this header line is made only for its mapped copy, which does not inherit it. Every stream
  * refuses the write itself, and that refusal is held like a PubAck. */
@@ -23,7 +23,7 @@ struct held_ack;
  * NULL on allocation failure, and after the loop has stopped. The result frees itself. */
 struct held_ack *mqtt_hold_ack(struct mqtt_account *, struct net_loop *, struct mqtt_held_ack *held,
                                char room[MQTT_REPLY_MAX], slice *confirmation);
-/* Frees it at once, because the copy is not written. */
+/* Frees a held PubAck at once, if the copy is not written after all. */
 void mqtt_held_ack_free(struct held_ack *);
 
 #endif

@@ -61,7 +61,7 @@ static void end_arrival(struct arrival *a)
 
 static void write_waiting(struct mqtt_relay *r);
 
-/* A publisher repeats a message that is not confirmed, which is of no use after a permanent refusal. */
+/* Confirms the message to its publisher, also after a permanent refusal, when a repeat would be in vain. */
 static void confirm(const struct arrival *a, const struct mqtt_js_response *answer)
 {
     struct mqtt_session *s = a->relay->session;
@@ -80,7 +80,7 @@ static void on_written(void *ctx, const struct mqtt_message *, const struct mqtt
     if (answer->has_error)
         warn(r, mqtt_error_text(&answer->error, why));
     if (answer->has_error && answer->outcome == MQTT_TRANSIENT && r->session->account->host->only_relays)
-        r->session->account->link.store = 0; /* The stream may be gone. */
+        r->session->account->link.store = 0; /* The stream may be gone, so forget its ID. */
     confirm(ctx, answer);
     r->writing--;
     end_arrival(ctx);
@@ -105,7 +105,7 @@ static void write_waiting(struct mqtt_relay *r)
 
 /* Notes a message of another domain, and returns false if it is a repeat. A publisher's retries for its own
  * domain arrive here too. */
-static bool note_foreign(struct mqtt_relay *r, const struct arrival *a, int64_t now)
+static bool note_foreign_message(struct mqtt_relay *r, const struct arrival *a, int64_t now)
 {
     if (now >= r->sweep_at) {
         r->sweep_at = now + QUEUE_NUMBERS_SWEEP;
@@ -119,7 +119,7 @@ static bool note_foreign(struct mqtt_relay *r, const struct arrival *a, int64_t 
     return true;
 }
 
-/* After a failure the messages are written all the same, without their order. */
+/* If the lookup fails, the messages are still written, but without their order. */
 static void on_lookup(void *ctx, const struct mqtt_reply *reply)
 {
     struct mqtt_relay *r = ctx;
@@ -130,7 +130,7 @@ static void on_lookup(void *ctx, const struct mqtt_reply *reply)
     write_waiting(r);
 }
 
-/* Ordered writes name their store, which a server with MQTT learns from its pings. */
+/* Requests the ID of $MQTT_msgs, which ordered writes must name. A server with MQTT gets it by pings. */
 static void look_up_store(struct mqtt_relay *r)
 {
     struct mqtt_account *a = r->session->account;
@@ -144,7 +144,7 @@ static void run_arrival(struct net_task *task, struct net_loop *l)
 {
     struct arrival *a = CONTAINER_OF(task, struct arrival, task);
     struct mqtt_relay *r = a->relay;
-    if (!a->is_local && !note_foreign(r, a, l->now)) {
+    if (!a->is_local && !note_foreign_message(r, a, l->now)) {
         end_arrival(a);
         return;
     }
@@ -182,7 +182,7 @@ static bool post(struct mqtt_relay *r, slice subject, const struct message *m,
     return true;
 }
 
-/* A write to another domain's stream only passes through, so no PubAck is held for it. */
+/* A write to another domain's stream only passes through, so its PubAck does not wait for the copy. */
 static bool is_held(const struct mqtt_account *a, const struct mqtt_relay_copy *copy)
 {
     const uint32_t store = a->link.store;
@@ -205,7 +205,7 @@ static bool post_copy(struct mqtt_relay *r, struct net_loop *l, const struct mqt
     return !copy->held->is_refused;
 }
 
-bool mqtt_relay_once(struct mqtt_account *a, struct delivery *d, const struct mqtt_relay_copy *copy)
+bool mqtt_relay_publish_once(struct mqtt_account *a, struct delivery *d, const struct mqtt_relay_copy *copy)
 {
     struct message m = copy->message;
     struct message_sizes sizes;

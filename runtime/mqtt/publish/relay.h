@@ -22,10 +22,10 @@
 void mqtt_relay_start(struct mqtt_account *a, struct net_loop *l);
 /* [any] Sets a->relay on a host that only relays. */
 void mqtt_relay_new(struct mqtt_account *a);
-/* [any loop] Returns whether that relay will write the copy. A reply subject then gets a PubAck. */
+/* [any loop] Returns whether the account's relay will write the copy. A reply subject then gets a PubAck. */
 bool mqtt_relay_take(struct mqtt_account *a, struct net_loop *l, const struct mqtt_relay_copy *copy);
-/* [any loop] Does without a relay for a copy whose PubAck is held: it publishes the copy once. */
-bool mqtt_relay_once(struct mqtt_account *a, struct delivery *d, const struct mqtt_relay_copy *copy);
+/* [any loop] Publishes a copy once, for an account without a relay. The publisher's PubAck waits for it. */
+bool mqtt_relay_publish_once(struct mqtt_account *a, struct delivery *d, const struct mqtt_relay_copy *copy);
 /* Returns the number of messages that wait. `r` may be NULL. */
 unsigned mqtt_relay_pending(const struct mqtt_relay *r);
 /* Frees the relay after the loops have ended. `r` may be NULL. */

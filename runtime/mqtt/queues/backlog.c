@@ -518,7 +518,7 @@ enum store_rc queue_send(struct queues *t, struct queue *q)
         const struct queue_item *item = queue_item_at(q, r->sent);
         rc = store_load(stream_store(t->stream), item->seq, &m);
         if (rc == STORE_NOT_FOUND || rc == STORE_EOF ||
-            (rc == STORE_OK && queue_forwards(q) && queue_leaves_out(q, m.hdr)))
+            (rc == STORE_OK && queue_forwards(q) && queue_omits_contents(q, m.hdr)))
             m = (struct store_msg){.seq = item->seq};
         else if (rc != STORE_OK)
             return rc;

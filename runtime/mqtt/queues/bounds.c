@@ -39,7 +39,7 @@ void queue_note_drop(struct queues *t, struct queue *q)
 }
 
 /* Returns the words that precede the queue's label in a message. */
-static const char *holder_of(const struct queue *q)
+static const char *queue_kind_text(const struct queue *q)
 {
     return queue_forwards(q)              ? "the queue for"
            : q->group == NULL             ? "session"
@@ -54,8 +54,8 @@ bool queue_log_drops(struct queues *t, struct queue *q)
     if (q->dropped == q->logged || t->now < q->log_at)
         return false;
     codec_quote(&quoted, q->label);
-    snprintf(line, sizeof line, "%s %.*s has dropped %llu queued messages, %llu in all: %s", holder_of(q),
-             (int)quoted.len, id, (unsigned long long)(q->dropped - q->logged),
+    snprintf(line, sizeof line, "%s %.*s has dropped %llu queued messages, %llu in all: %s",
+             queue_kind_text(q), (int)quoted.len, id, (unsigned long long)(q->dropped - q->logged),
              (unsigned long long)q->dropped, q->drop_reason);
     t->sink.warn(t->sink.ctx, line);
     q->logged = q->dropped;
@@ -71,10 +71,10 @@ static bool is_offline(const struct queues *t, const struct queue *q)
     return q->reader.link == NULL || t->now - q->reader.progress_at >= QUEUES_STUCK_AFTER;
 }
 
-/* Returns whether the queue drops messages when the store is nearly full. No publisher waits for a follower.
- * A session that lags only briefly is spared, so a burst is refused to its publisher instead of being lost.
- */
-static bool gives_way(const struct queues *t, const struct queue *q)
+/* Returns whether the queue drops messages when the store is nearly full. A forwarding queue does, because no
+ * publisher waits for it. A session that lags only briefly does not, so that a burst is refused instead of
+ * lost. */
+static bool drops_when_store_is_full(const struct queues *t, const struct queue *q)
 {
     const bool is_behind = queue_messages(q) > q->reader.sent;
     if (queue_forwards(q))
@@ -84,7 +84,7 @@ static bool gives_way(const struct queues *t, const struct queue *q)
            (is_offline(t, q) || (is_behind && t->now - q->behind_at >= QUEUES_STUCK_AFTER));
 }
 
-static bool any_may_give_way(const struct queues *t)
+static bool any_drops_when_store_is_full(const struct queues *t)
 {
     return t->term.limits.give_way || t->term.followers > 0;
 }
@@ -175,7 +175,7 @@ enum store_rc queue_trim(struct queues *t, struct queue *q)
         q->group != NULL ? skip_delivered_messages(t, q) : queue_drop_withheld(t, q, withholds_too_much);
     if (rc != STORE_OK)
         return rc;
-    if (!gives_way(t, q))
+    if (!drops_when_store_is_full(t, q))
         q->excess = 0;
     if (q->group != NULL && t->now - q->behind_at < GROUP_GRACE)
         return STORE_OK;
@@ -247,8 +247,8 @@ bool queues_admit(const struct queues *t)
  * droppable, and the others only if the queue is offline or slow. */
 static uint64_t above(const struct queues *t, const struct queue *q, uint64_t level)
 {
-    uint64_t bytes =
-        (t->term.limits.give_way ? q->withheld.bytes : 0) + (gives_way(t, q) ? queue_bytes(q) : 0);
+    uint64_t bytes = (t->term.limits.give_way ? q->withheld.bytes : 0) +
+                     (drops_when_store_is_full(t, q) ? queue_bytes(q) : 0);
     return bytes > level ? bytes - level : 0;
 }
 
@@ -272,7 +272,7 @@ static uint64_t droppable_bytes(const struct queues *t)
         uint64_t bytes = above(t, q, 0);
         sum += bytes;
         largest = bytes > largest ? bytes : largest;
-        if (!gives_way(t, q) && queue_bytes(q) > largest_spared)
+        if (!drops_when_store_is_full(t, q) && queue_bytes(q) > largest_spared)
             largest_spared = queue_bytes(q);
     }
     return largest_spared > largest && largest_spared > stream_bytes(t) / 2 ? 0 : sum;
@@ -339,7 +339,7 @@ static uint64_t allowance_of(struct queues_share s)
 static uint64_t kept_bytes(const struct queues *t, struct queues_room room, const struct queues_share *nearer)
 {
     uint64_t half = nearer != NULL ? nearer->limit / 2 : room.is_disk ? 0 : room.limit / 2;
-    half = t->term.limits.give_way ? half : 0; /* Forwarding queues keep nothing from this site. */
+    half = t->term.limits.give_way ? half : 0; /* No room is kept for forwarding queues alone. */
     return t->term.relief.claim < half ? t->term.relief.claim : half;
 }
 
@@ -352,7 +352,7 @@ void queues_relieve(struct queues *t)
 {
     struct queues_relief *r = &t->term.relief;
     const struct stream_config *config = stream_config(t->stream);
-    if (!any_may_give_way(t) && !r->dropping)
+    if (!any_drops_when_store_is_full(t) && !r->dropping)
         return;
     if (t->now < r->next_at || stream_visible(t->stream) < r->awaited ||
         config->retention != RETENTION_INTEREST)
@@ -390,7 +390,7 @@ void queues_relieve(struct queues *t)
 
 bool queues_make_room(struct queues *t, uint64_t bytes)
 {
-    if (!any_may_give_way(t))
+    if (!any_drops_when_store_is_full(t))
         return false;
     const struct queues_room room = t->sink.room(t->sink.ctx);
     if (room.limit == 0)
@@ -407,7 +407,7 @@ bool queues_make_room(struct queues *t, uint64_t bytes)
            (relieves && droppable_bytes(t) > negligible(room));
 }
 
-/* ---- the warning before that ---- */
+/* ---- the warning before the store is full ---- */
 
 /* Returns the bytes that the stream may still add on its fullest server, or UINT64_MAX. */
 static uint64_t room_left(const struct queues *t, struct queues_room room, uint64_t bytes)
@@ -422,7 +422,7 @@ static uint64_t bytes_held(const struct queue *q)
     return queue_bytes(q) + q->withheld.bytes;
 }
 
-bool queues_name_hoarders(const struct queues *t, struct codec_out *out)
+bool queues_name_largest(const struct queues *t, struct codec_out *out)
 {
     enum { NAMED = 3, LABEL_SHOWN = 40 };
     const struct queue *largest[NAMED + 1] = {NULL};
@@ -443,7 +443,7 @@ bool queues_name_hoarders(const struct queues *t, struct codec_out *out)
         const struct queue *q = largest[i];
         char size[48];
         codec_out_put(out, slice_str(i > 0 ? ", " : ""));
-        codec_out_put(out, slice_str(holder_of(q)));
+        codec_out_put(out, slice_str(queue_kind_text(q)));
         codec_out_byte(out, ' ');
         codec_quote(out, slice_first(q->label, LABEL_SHOWN));
         snprintf(size, sizeof size, " holds %llu KiB", (unsigned long long)(bytes_held(q) >> 10));

@@ -13,7 +13,7 @@ enum { PREFIX = sizeof QUEUES_TOPICS - 1 };
 
 /* Returns whether the filter holds this message, whose subject is known to match it. As MQTT requires, a
  * filter that begins with a wildcard does not hold a topic that begins with "$". The filter of a group does,
- * because the group's consumer delivers such topics, and so does that of a follower. */
+ * because the group's consumer delivers such topics, and so does that of a forwarding queue. */
 bool queue_filter_holds(const struct queue_filter *f, uint64_t seq, slice subject)
 {
     return seq > f->position && (f->paused || seq > f->queue->floor) &&
@@ -59,8 +59,8 @@ bool queue_withholds(struct queues *t, const struct queue *q, uint64_t seq, slic
     return q->has_paused && holds(t, q, seq, subject, true);
 }
 
-/* Returns the sequence of a pin, and 0 for any other filter. */
-static uint64_t pinned_by(const struct queue_filter *f)
+/* Returns the sequence that a QUEUES_PIN filter keeps in the stream, and 0 for any other filter. */
+static uint64_t seq_kept_by_filter(const struct queue_filter *f)
 {
     const slice prefix = SLICE_LIT(QUEUES_TOPICS QUEUES_PIN);
     uint64_t seq = 0;
@@ -74,7 +74,7 @@ static uint64_t pinned_by(const struct queue_filter *f)
 
 static bool is_no_pin(void *, void *filter)
 {
-    return pinned_by(filter) == 0;
+    return seq_kept_by_filter(filter) == 0;
 }
 
 bool queues_have_pinned(struct queues *t, uint64_t seq)
@@ -129,9 +129,9 @@ void queue_remove_filters(struct queues *t, struct queue *q)
     for (size_t i = 0; i < q->filter_count; i++) {
         struct queue_filter *f = &q->filters[i];
         filter_index_remove(t->term.filters, f->subject, f);
-        if (pinned_by(f) != 0) {
+        if (seq_kept_by_filter(f) != 0) {
             t->term.pins--;
-            buf_u64(&t->term.released, pinned_by(f));
+            buf_u64(&t->term.released, seq_kept_by_filter(f));
         }
     }
     free(q->filters);
@@ -181,7 +181,7 @@ static bool replace_filters(struct queues *t, struct queue *q, const struct queu
                                              f.parent, f.paused, f.restricted};
         if (f.inherits && removes)
             all[count - 1].position = inherited_position(q, &all[count - 1]);
-        if (old == NULL && pinned_by(&all[count - 1]) == 0 && !is_for_domain)
+        if (old == NULL && seq_kept_by_filter(&all[count - 1]) == 0 && !is_for_domain)
             t->sink.wants(t->sink.ctx, subject);
     }
     qsort(all, count, sizeof *all, compare_filters);
@@ -192,7 +192,7 @@ static bool replace_filters(struct queues *t, struct queue *q, const struct queu
     for (; q->filter_count < count; q->filter_count++) {
         q->has_paused |= all[q->filter_count].paused;
         filter_index_add(t->term.filters, all[q->filter_count].subject, &all[q->filter_count]);
-        t->term.pins += pinned_by(&all[q->filter_count]) != 0;
+        t->term.pins += seq_kept_by_filter(&all[q->filter_count]) != 0;
     }
     return true;
 }
@@ -257,7 +257,7 @@ bool queues_report_filters(const struct queues *t)
     EACH_QUEUE(t, q)
     {
         for (size_t i = 0; i < q->filter_count; i++) {
-            if (pinned_by(&q->filters[i]) == 0 && !queue_forwards_to_domain(q))
+            if (seq_kept_by_filter(&q->filters[i]) == 0 && !queue_forwards_to_domain(q))
                 t->sink.wants(t->sink.ctx, q->filters[i].subject);
         }
     }

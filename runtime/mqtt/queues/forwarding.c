@@ -9,7 +9,7 @@
 #include <midge/headers.h>
 #include <stdio.h>
 
-bool queue_label_is_followers(slice label, slice name)
+bool queue_label_is_forwarding(slice label, slice name)
 {
     char hash[QUEUE_NAME];
     hash_name8(label, hash);
@@ -24,24 +24,24 @@ bool queue_forwards_to_domain(const struct queue *q)
     return queue_forwards(q) && q->label.ptr[0] == MQTT_TARGET_DOMAIN;
 }
 
-static bool has_been_at(slice hdr, slice target)
+static bool has_passed_target(slice hdr, slice target)
 {
     slice via;
     return codec_headers_get_unchecked(hdr, SLICE_LIT(QUEUES_VIA), &via) && via.len > 0 &&
            memmem(via.ptr, via.len, target.ptr, target.len) != NULL;
 }
 
-bool queue_leaves_out(const struct queue *q, slice hdr)
+bool queue_omits_contents(const struct queue *q, slice hdr)
 {
-    return has_been_at(hdr, slice_first(q->label, MQTT_TARGET)) ||
+    return has_passed_target(hdr, slice_first(q->label, MQTT_TARGET)) ||
            (queue_forwards_to_domain(q) && slice_starts(hdr, SLICE_LIT(MQTT_SYNCED_HEAD)));
 }
 
-bool queues_have_sent_out(const struct queues *t, slice hdr)
+bool queues_forwarded_from_here(const struct queues *t, slice hdr)
 {
     char own[MQTT_TARGET] = {MQTT_TARGET_DOMAIN};
     memcpy(own + 1, t->address + sizeof QUEUES_ADDRESS - 1, MQTT_NAME_HASH);
-    return has_been_at(hdr, slice_make(own, sizeof own));
+    return has_passed_target(hdr, slice_make(own, sizeof own));
 }
 
 uint64_t queues_term(const struct queues *t)
@@ -76,7 +76,7 @@ bool queues_have_follower(struct queues *t, slice name)
     return q != NULL && queue_forwards(q);
 }
 
-bool queues_end_account_followers(struct queues *t, int64_t now)
+bool queues_delete_empty_account_queues(struct queues *t, int64_t now)
 {
     bool are_left = false;
     if (t->term.followers == 0)

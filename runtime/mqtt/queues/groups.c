@@ -41,7 +41,6 @@ void queue_note_caught_up(const struct queues *t, struct queue_group *g)
     g->level_end = stream_visible(t->stream);
 }
 
-/* Creates the queue for a consumer. */
 static void add_group(struct queues *t, slice name, const struct holder_consumer *c)
 {
     struct queue *q = queue_slot(t, name);

@@ -36,8 +36,9 @@ static bool store(struct queues *t, const struct stream_publish *publish, bool c
     return true;
 }
 
-/* The write of another store's publisher goes on to further domains by itself. */
-static bool store_for_this_domain(struct queues *t, const struct stream_publish *publish)
+/* Stores a write with a header that keeps it out of the forwarding queues. It comes from another domain's
+ * publisher, and reaches further domains by itself. */
+static bool store_without_forwarding(struct queues *t, const struct stream_publish *publish)
 {
     struct stream_publish marked = *publish;
     SCOPED_BUF hdr = {0};
@@ -54,7 +55,7 @@ bool queues_publish(struct queues *t, const struct stream_publish *publish, int6
     slice reply = publish->message.reply;
     t->now = now;
     if (!queue_order_read(reply, &o))
-        return queues_have_sent_out(t, publish->message.hdr) || store(t, publish, false);
+        return queues_forwarded_from_here(t, publish->message.hdr) || store(t, publish, false);
     bool is_home = o.store == t->store;
     /* An account that imports the messages gets both the publisher's write and the relay's. */
     if (!is_home && (queue_order_is_relayed(reply, t->store) ||
@@ -80,7 +81,7 @@ bool queues_publish(struct queues *t, const struct stream_publish *publish, int6
             "docs/mqtt-websocket.md");
     }
     uint64_t before = stream_last_proposed(t->stream);
-    bool taken = is_home ? store(t, publish, true) : store_for_this_domain(t, publish);
+    bool taken = is_home ? store(t, publish, true) : store_without_forwarding(t, publish);
     if (stream_last_proposed(t->stream) > before && t->state != QUEUES_STALE)
         queue_numbers_note(&t->term.publishers, &o);
     return taken;

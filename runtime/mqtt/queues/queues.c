@@ -393,7 +393,7 @@ static int64_t leader_turn(struct queues *t, struct queue_limits limits)
     }
     term->limits.give_way = limits.give_way;
     queues_send_replies(t, &term->replies, visible, t->now);
-    /* The queues would pass over the removed messages, and not return to them after a failure. */
+    /* The queues wait while a removal may fail, because they would not return to the skipped messages. */
     if (stream_removal_may_fail(t->stream))
         return t->now + REMOVAL_POLL;
     enum store_rc evicting = queues_evict(t);

@@ -44,11 +44,11 @@ struct queues_sink {
     /* Sends a delivery. Returns false, and sends nothing, if the connection to the inbox is congested. */
     bool (*deliver)(void *ctx, slice inbox, const struct stream_message *);
     struct queues_room (*room)(void *ctx);
-    /* Returns the smallest share among the servers of the stream's replicas. */
+    /* Returns the smallest storage quota for this stream among the servers of its replicas. */
     struct queues_share (*smallest_share)(void *ctx);
     /* Returns whether all servers of the JetStream domain know queues. */
     bool (*is_supported)(void *ctx);
-    /* Returns whether they all know forwarding queues too. */
+    /* Returns whether the servers of all replicas support forwarding queues. */
     bool (*may_forward)(void *ctx);
     /* Returns the name of a running server that has announced no support, valid in this turn; or an empty
      * one. */
@@ -60,7 +60,7 @@ struct queues_sink {
     void (*warn)(void *ctx, const char *line);
     /* Returns whether a stream of the account captures the subject, or any topic if that is empty. */
     bool (*captures)(void *ctx, slice subject);
-    /* Writes the key with which this follower seals reply subjects. Returns false if there is none yet. */
+    /* Writes the key with which this queue's reader encrypts reply subjects. Returns false without one. */
     bool (*reply_key)(void *ctx, slice target, uint8_t key[QUEUES_REPLY_KEY]);
 };
 
@@ -89,7 +89,7 @@ int64_t queues_turn(struct queues *, bool leads, struct queue_limits, int64_t no
 bool queues_admit(const struct queues *);
 /* Returns true if the stream holds more than is left of the store, and will make it refuse publishers. It
  * then appends the names and sizes of the largest queues. */
-bool queues_name_hoarders(const struct queues *, struct codec_out *);
+bool queues_name_largest(const struct queues *, struct codec_out *);
 
 /* ---- forwarding ---- */
 
@@ -100,13 +100,12 @@ bool queues_followers_have_changed(struct queues *);
 /* Calls `fn` with the target of each forwarding queue, and with a reply subject that names this store. */
 void queues_report_followers(const struct queues *, void (*fn)(void *ctx, slice target, slice own_reply),
                              void *ctx);
-/* Returns whether there is a forwarding queue with this name. */
 bool queues_have_follower(struct queues *, slice name);
 /* Deletes the forwarding queues of accounts that hold no message. Returns whether others are left. */
-bool queues_end_account_followers(struct queues *, int64_t now);
+bool queues_delete_empty_account_queues(struct queues *, int64_t now);
 
 enum queues_verdict {
-    QUEUES_STORED, /* or proposed */
+    QUEUES_STORED, /* The message is stored, or proposed. */
     QUEUES_KNOWN,  /* The stream knows the message's ID. */
     QUEUES_LATER,  /* Offer the message again after a turn. */
     QUEUES_NO_ROOM,

@@ -188,7 +188,7 @@ struct queues_term {
     size_t followers; /* the forwarding queues, which `count` includes */
     bool followers_have_changed;
     int64_t warn_of_expiry_at;
-    size_t pins;      /* the filters that are pins (wire.h) */
+    size_t pins;      /* the filters with the prefix QUEUES_PIN (wire.h) */
     uint64_t dropped; /* The messages that the existing queues have dropped. */
     uint64_t loaded;  /* the entries up to this sequence have been read */
     uint64_t indexed; /* the messages up to this sequence have been given to their queues */
@@ -323,7 +323,7 @@ bool queue_filter_holds(const struct queue_filter *, uint64_t seq, slice subject
 bool queue_delivers(struct queues *, const struct queue *, uint64_t seq, slice subject);
 /* Returns whether a paused filter of the queue holds the message. */
 bool queue_withholds(struct queues *, const struct queue *, uint64_t seq, slice subject);
-/* Returns whether a queue has pinned the message. */
+/* Returns whether a queue keeps the message in the stream by a QUEUES_PIN filter. */
 bool queues_have_pinned(struct queues *, uint64_t seq);
 /* Returns the queue's filter for this spec, or NULL. */
 struct queue_filter *queue_filter_find(const struct queue *, const struct queue_filter_spec *);
@@ -421,12 +421,12 @@ void queues_forget_publishers(struct queues *);
 /* ---- forwarding.c ---- */
 
 /* Returns whether a forwarding queue may have this label and name. */
-bool queue_label_is_followers(slice label, slice name);
+bool queue_label_is_forwarding(slice label, slice name);
 bool queue_forwards_to_domain(const struct queue *);
-/* Returns whether a forwarding queue delivers the message without contents, because its follower has it. */
-bool queue_leaves_out(const struct queue *, slice hdr);
+/* Returns whether a forwarding queue delivers the message without contents, because the receiver has it. */
+bool queue_omits_contents(const struct queue *, slice hdr);
 /* Returns whether a message with these headers has been forwarded from this domain. */
-bool queues_have_sent_out(const struct queues *, slice hdr);
+bool queues_forwarded_from_here(const struct queues *, slice hdr);
 
 /* ---- groups.c ---- */
 

@@ -302,7 +302,7 @@ static void on_open(struct queues *t, const struct stream_message *m)
     }
     const struct queue *q = queue_find(t, spec.name);
     bool creates = q == NULL || q->session != spec.session;
-    if (q != NULL && queue_forwards(q)) /* A client has chosen its label as its ID. */
+    if (q != NULL && queue_forwards(q)) /* A client's ID may equal the label of a forwarding queue. */
         refuse(t, m->reply, QUEUE_BAD_REQUEST, "the name is that of a forwarding queue", 0);
     else if (q != NULL && spec.fence < q->fence)
         refuse(t, m->reply, QUEUE_FENCED, "the session was taken over", q->fence);
@@ -312,7 +312,7 @@ static void on_open(struct queues *t, const struct stream_message *m)
         open_queue(t, &spec, m->reply, creates);
 }
 
-/* An `open` whose parts are arriving. */
+/* An `open` request that was too large for one message, and whose parts are arriving. */
 struct queue_upload {
     struct table_item item; /* Must be the first member. The table's key is `request`. */
     uint64_t request;
@@ -358,7 +358,7 @@ void queues_expire_uploads(struct queues *t)
 }
 
 /* Only the last part has a reply subject. After a refusal the session sends all parts again. */
-static void on_part(struct queues *t, const struct stream_message *m)
+static void on_request_part(struct queues *t, const struct stream_message *m)
 {
     struct queue_part p;
     if (m->data.len == 0 || !queue_part_read(m->data, &p)) {
@@ -382,8 +382,8 @@ static void on_part(struct queues *t, const struct stream_message *m)
     free_upload(t, u);
 }
 
-/* Writes the label and the name of the queue for a hub with an alias, with which its bridge's name begins
- * (mqtt/delivery/bridge.h). */
+/* Writes the label and the name of the forwarding queue for a hub without a domain. The name of the bridge
+ * begins with the hub's alias (mqtt/delivery/bridge.h). */
 static slice alias_label(slice bridge, char label[QUEUE_LABEL_MAX], char name[QUEUE_NAME])
 {
     snprintf(label, QUEUE_LABEL_MAX, "%c%.8s hub without a domain", MQTT_TARGET_DOMAIN,
@@ -392,21 +392,21 @@ static slice alias_label(slice bridge, char label[QUEUE_LABEL_MAX], char name[QU
     return slice_str(label);
 }
 
-/* A Go server or an earlier release that leads this stream would serve no follower, and one that leads the
- * follower would not read the queue. So both sides must agree to a new one. */
-static void on_follow(struct queues *t, const struct stream_message *m)
+/* Handles `follow`, which opens a forwarding queue. Both streams must agree to a new queue, because a leader
+ * on a Go server or an earlier release would neither serve nor read it. */
+static void on_follow_request(struct queues *t, const struct stream_message *m)
 {
     struct queue_spec spec;
     char inbox[MQTT_BRIDGE_SUBJECT_MAX], label[QUEUE_LABEL_MAX], name[QUEUE_NAME];
     const slice bridge = mqtt_bridge_of(m->reply, MQTT_BRIDGE_OUT);
-    bool is_valid =
-        m->data.len > 0 && queue_spec_read(m->data, &spec) && queue_label_is_followers(spec.label, spec.name);
+    bool is_valid = m->data.len > 0 && queue_spec_read(m->data, &spec) &&
+                    queue_label_is_forwarding(spec.label, spec.name);
     if (is_valid && bridge.len > 0)
         spec.inbox = mqtt_bridge_wrap(spec.inbox, MQTT_BRIDGE_OUT, (const char *)bridge.ptr, inbox);
     if (is_valid && bridge.len > 0 && memcmp(spec.label.ptr + 1, bridge.ptr, MQTT_NAME_HASH) != 0) {
         spec.label = alias_label(bridge, label, name);
         spec.name = slice_make(name, sizeof name);
-        is_valid = queue_label_is_followers(spec.label, spec.name);
+        is_valid = queue_label_is_forwarding(spec.label, spec.name);
     }
     is_valid = is_valid && spec.inbox.len > 0 && spec.inbox.len <= QUEUE_INBOX_MAX;
     const struct queue *q = is_valid ? queue_find(t, spec.name) : NULL;
@@ -427,15 +427,15 @@ static void on_follow(struct queues *t, const struct stream_message *m)
     open_queue(t, &spec, m->reply, q == NULL);
 }
 
-/* A follower whose ack has come by another way than its `follow` may not get the deliveries any more. */
+/* Returns whether the ack has come over another bridge than `follow` did. Deliveries may then be lost. */
 static bool has_changed_bridge(const struct queue_reader *r, slice reply)
 {
     return reply.len > 0 && !slice_eq(mqtt_bridge_of(reply, MQTT_BRIDGE_OUT),
                                       mqtt_bridge_of(r->link->item.key, MQTT_BRIDGE_OUT));
 }
 
-/* A hub with an alias does not know the name of its queue. */
-static struct queue *find_acknowledged(struct queues *t, slice name, slice reply)
+/* Finds the queue that an ack is for. A hub that is known only by an alias does not know its queue's name. */
+static struct queue *find_acknowledged_queue(struct queues *t, slice name, slice reply)
 {
     char label[QUEUE_LABEL_MAX], alias[QUEUE_NAME];
     const slice bridge = mqtt_bridge_of(reply, MQTT_BRIDGE_OUT);
@@ -449,7 +449,7 @@ static struct queue *find_acknowledged(struct queues *t, slice name, slice reply
 static void on_ack(struct queues *t, const struct stream_message *m)
 {
     struct queue_ack ack = {.ticket = 0};
-    struct queue *q = queue_ack_read(m->data, &ack) ? find_acknowledged(t, ack.name, m->reply) : NULL;
+    struct queue *q = queue_ack_read(m->data, &ack) ? find_acknowledged_queue(t, ack.name, m->reply) : NULL;
     if (q == NULL || q->reader.link == NULL || q->reader.ticket != ack.ticket ||
         has_changed_bridge(&q->reader, m->reply)) {
         if (m->reply.len > 0)
@@ -523,7 +523,7 @@ static void on_info(struct queues *t, const struct stream_message *m)
     reply_now(t, m->reply, &b);
 }
 
-static void on_unexpired(struct queues *t, const struct stream_message *m)
+static void on_unexpired_request(struct queues *t, const struct stream_message *m)
 {
     struct holder_consumer c;
     struct byte_buf b = {0};
@@ -577,16 +577,16 @@ static void on_flush(struct queues *t, const struct stream_message *m)
                 &(struct queue_reply){.to = m->reply, .data = SLICE_LIT("{\"success\":true}")});
 }
 
-static void on_uncaptured(struct queues *t, const struct stream_message *m)
+static void on_uncaptured_request(struct queues *t, const struct stream_message *m)
 {
     if (!codec_subject_is_literal(m->data) || !t->sink.captures(t->sink.ctx, m->data))
         send_reply(t, &(struct queue_reply){.to = m->reply, .data = SLICE_LIT("{\"success\":true}")});
 }
 
-static void on_id(struct queues *t, const struct stream_message *m)
+static void on_message_id_reply(struct queues *t, const struct stream_message *m)
 {
     struct byte_buf b = {0};
-    put_number(&b, "{\"seq\":", stream_aging_ids_end(t->stream));
+    put_number(&b, "{\"seq\":", stream_last_expiring_id_seq(t->stream));
     put_number(&b, ",\"newest\":", stream_visible(t->stream));
     if (m->data.len > 0 && stream_knows_id(t->stream, m->data))
         buf_slice(&b, SLICE_LIT(",\"duplicate\":true"));
@@ -604,13 +604,13 @@ bool queues_request(struct queues *t, const struct stream_message *m, int64_t no
                  {"flush", on_flush},
                  {"ping", on_ping},
                  {"info", on_info},
-                 {"unexpired", on_unexpired},
+                 {"unexpired", on_unexpired_request},
                  {"whole", on_restore_complete},
                  {"sweep", on_sweep},
-                 {"uncaptured", on_uncaptured},
-                 {"follow", on_follow},
-                 {"id", on_id},
-                 {"part", on_part}};
+                 {"uncaptured", on_uncaptured_request},
+                 {"follow", on_follow_request},
+                 {"id", on_message_id_reply},
+                 {"part", on_request_part}};
     if (t->state != QUEUES_SERVING)
         return false;
     t->now = now;

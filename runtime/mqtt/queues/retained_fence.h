@@ -13,7 +13,7 @@
 
 #include "mqtt/hooks.h"
 
-/* Returns whether the write may be stored, and then notes its writer. A write without a token passes. */
+/* Returns whether the write may be stored, and then notes its writer. An unordered write always passes. */
 bool retained_fence_admits(struct mqtt_writers *fence, slice subject, slice reply, int64_t now);
 
 #endif

@@ -125,7 +125,7 @@ bool queue_spec_read(slice bytes, struct queue_spec *s)
            (s->inbox.len == 0 || queue_inbox_is_valid(s->inbox));
 }
 
-/* Each piece begins with its offset, so that no two subjects are equal. */
+/* Appends long rules as filters. Each part begins with its offset, so that no two subjects are equal. */
 void queue_spec_end(struct byte_buf *b, const struct queue_spec *s)
 {
     enum { PIECE = 512 };
@@ -226,7 +226,7 @@ static void put_letters(uint8_t out[8], uint32_t value)
     put_u64(out, ((x | x << 4) & NIBBLES) + EIGHT_A);
 }
 
-/* Sets bits in *bad if a byte is no such letter. */
+/* Decodes eight of the letters "a" to "p". Sets bits in *bad for any other byte. */
 static uint32_t get_letters(const uint8_t text[8], uint64_t *bad)
 {
     uint64_t x = get_u64(text) - EIGHT_A;

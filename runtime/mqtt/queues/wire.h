@@ -55,10 +55,10 @@
 
 enum {
     QUEUE_FOLLOWER = 1,
-    /* Bytes of rules. Each message is matched against them, and each write of the entry has them. */
+    /* The most bytes of a queue's read rules. They cost time for each message and each write of the entry. */
     QUEUE_RULES_MAX = 4 << 20,
-    /* Release 0.6.0 cannot read more in a spec's own field. Longer rules follow the filters, in a form that
-     * it takes for filters which match nothing. */
+    /* Release 0.6.0 cannot read more bytes of rules in a queue_spec's own field. Longer rules follow the
+     * filters, in a form that it takes for filters which match nothing. */
     QUEUE_SHORT_RULES_MAX = 65536,
     /* The length of a queue's name, which is the hash of the client ID in letters and digits. */
     QUEUE_NAME = 8,
@@ -114,7 +114,7 @@ struct queue_part {
 
 struct queue_ack {
     slice name;
-    /* The ticket from the reply to `open`, which identifies the run of deliveries that is acknowledged. */
+    /* The ticket from the reply to `open`, which identifies the deliveries that are acknowledged. */
     uint64_t ticket;
     uint64_t floor; /* the session needs no delivered message up to this sequence any more */
     struct queue_credit credit;
@@ -136,7 +136,7 @@ struct queue_order {
     bool was_refused;   /* An earlier attempt to write this message got an error reply. */
 };
 #define QUEUE_OUT_OF_ORDER "an earlier message of the publisher is missing"
-#define QUEUE_LATE_VALUE   "a later connection of the client has written the topic" /* retained_fence.h */
+#define QUEUE_LATE_VALUE   "a later connection of the client has written the topic" /* see retained_fence.h */
 
 /* Writes the token for a reply subject, and returns it. */
 slice queue_order_write(const struct queue_order *, uint8_t out[QUEUE_ORDER_TEXT]);

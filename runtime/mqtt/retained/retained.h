@@ -19,7 +19,6 @@
 
 struct mqtt_node;
 
-/* Creates an empty index. */
 struct mqtt_retained *mqtt_retained_new(struct mqtt_account *a);
 /* Frees the index after the loops have ended. NULL is allowed. */
 void mqtt_retained_free(struct mqtt_retained *r);

@@ -19,7 +19,7 @@
 #include "mqtt/retained/retained.h"
 #include "mqtt/retained/sync.h"
 
-/* The headers of a value in a response begin so if a forwarding queue has it for the sessions. */
+/* In a response, a value's headers begin like this if a forwarding queue brings it to the sessions anyway. */
 #define SYNC_FORWARDED_HEAD "NATS/1.0\r\nNmqtt-Synced-As:forwarded\r\n"
 
 /* One of these may follow MQTT_SYNCED_HEAD in a pulled value. It tells each server how to announce the value.
@@ -41,8 +41,8 @@ struct sync_peer {
     uint64_t link;      /* the number of the connection; 0: there is none, or the peer does not listen */
     int64_t present_at; /* When the peer last had a connection, or 0. */
     bool is_hub;
-    bool is_owed_values;       /* The peer's next pull gets all values, with those whose `is_owed` is set. */
-    uint8_t served[MQTT_HASH]; /* The peer's domain, once it has pulled on this connection. */
+    bool is_owed_values; /* The peer's next pull gets all values, including those whose `is_owed` is set. */
+    uint8_t served[MQTT_HASH]; /* The hash of the peer's domain, once it has pulled on this connection. */
     char cluster[MQTT_HASH];   /* The hash that the peer has if it is a site or has an alias. */
     bool answers;              /* a round has been completed on this connection */
     /* The wants up to the serial `known` have been pulled. Each *round* pulls their changes after `since`. */
@@ -84,9 +84,9 @@ struct mqtt_sync {
     struct mqtt_account *account;
     struct net_loop *loop;
     bool is_edge, is_hub, has_hub, has_one_hub, is_clustered, may_extend_hub;
-    bool has_other_hub; /* A server that may extend a hub has met one that it does not. */
+    bool has_other_hub; /* This server may extend a hub, and has met one that it does not extend. */
     char plain[MQTT_HASH + 1], site[MQTT_HASH + 1]; /* The hashes of the domain, and of the site if any. */
-    /* The hash in the stamps, which is one of those two. It changes at most once, from the first. */
+    /* The hash that stamps this server's values: `plain` or `site`. It can only change to `site`. */
     const char *_Atomic domain;
     pthread_mutex_t lock; /* Guards `wants` and `serial`. */
     struct table wants;

@@ -129,7 +129,7 @@ static void start_answer(struct sync_peer *p, struct byte_reader r)
     if (asker.len == sizeof p->served)
         memcpy(p->served, asker.ptr, asker.len);
     p->answer.is_whole = since == 0 && !shares;
-    /* A hub does not know its alias, and a cluster may not have taken the name of its site yet. */
+    /* Both names count: a hub does not know its alias, and a cluster may not use its site's name yet. */
     p->answer.is_followed = has_marker(y, MQTT_TARGET_KNOWN, asker) ||
                             has_marker(y, MQTT_TARGET_KNOWN, slice_make(p->cluster, sizeof p->cluster));
     p->answer.sent = 0;

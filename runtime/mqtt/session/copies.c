@@ -12,9 +12,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { ROUND_MAX = 32 }; /* Messages that are copied at the same time. */
+enum { ROUND_MAX = 32 }; /* The most messages that are copied at the same time. */
 
-/* One message. Its entry may be completed meanwhile. */
+/* A copy in progress. The client may acknowledge the message before the copy is stored. */
 struct copying {
     struct mqtt_feed *feed;
     uint64_t seq;
@@ -80,8 +80,9 @@ static void fail(struct mqtt_session *s, const struct mqtt_js_response *answer)
                         mqtt_error_text(&answer->error, why));
 }
 
-/* The record of an abandoned session still names the feed, and another server may be using it by now. */
-static void leave_round(struct mqtt_feed *f)
+/* Counts one copy of the current round as ended. An abandoned session must not delete its consumer: the
+ * record still names it, and another server may be using it by now. */
+static void end_one_copy(struct mqtt_feed *f)
 {
     if (--f->copying > 0)
         return;
@@ -94,7 +95,7 @@ static void end_copying(struct copying *c)
 {
     struct mqtt_feed *f = c->feed;
     free(c);
-    leave_round(f);
+    end_one_copy(f);
 }
 
 static void on_written(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
@@ -147,7 +148,7 @@ bool mqtt_copy_round(struct mqtt_feed *f)
         e = e->next;
     if (e == NULL)
         return false;
-    f->copying = 1; /* This function's own share, because a request can fail at once. */
+    f->copying = 1; /* The count starts at 1 for this function itself, because a request can fail at once. */
     for (; e != NULL && f->copying <= ROUND_MAX && !s->abandoned; e = e->next) {
         if (e->copy_before != f)
             continue;
@@ -157,6 +158,6 @@ bool mqtt_copy_round(struct mqtt_feed *f)
         f->copying++;
         mqtt_stored_load(s, e->source.seq, on_loaded, c);
     }
-    leave_round(f);
+    end_one_copy(f);
     return true;
 }

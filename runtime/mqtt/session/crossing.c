@@ -8,7 +8,7 @@
 
 #define CHECK_INTERVAL_NS NS_PER_SECOND
 
-/* The checks outlast an election, for which the write of a retained value may have to wait. */
+/* The checks go on for longer than an election, for which the write of a retained value may have to wait. */
 enum { BITS = 8192, HASHES = 3, CHECKS = 12 };
 
 struct mqtt_crossing {

@@ -231,8 +231,8 @@ static bool denies(const struct delivery *d, struct client *to, const struct sub
     return true;
 }
 
-/* A device can name its topic as the response topic of a get, or get a consumer's messages from another
- * server. */
+/* Returns whether the deny list covers a stored message in this delivery. A device can name its topic as the
+ * response topic of a get, or get a consumer's messages from another server. */
 static bool denies_stored(const struct delivery *d, struct client *to, const struct sub *sub,
                           const struct message *m)
 {
@@ -383,7 +383,8 @@ static enum delivery_verdict deliver_live_message(struct delivery *d, struct ori
     return d->trace != NULL && d->trace->start.only ? DELIVERY_YES : send_direct(d, from, sub, m, false);
 }
 
-const struct delivery_ops mqtt_delivery_ops = {.take = deliver_live_message, .survey = client_survey};
+const struct delivery_ops mqtt_delivery_ops = {.take = deliver_live_message,
+                                               .survey = client_survey_receiver};
 
 void mqtt_deliver_value(struct delivery *d, struct origin *from, struct sub *sub, struct message *m,
                         bool is_fetched)

@@ -54,7 +54,7 @@ void mqtt_link_ack(struct mqtt_account *a, struct net_loop *l, const struct queu
 /* Unlike a route, a leaf connection enforces max_payload. */
 static size_t request_limit(const struct mqtt_account *a)
 {
-    enum { LEAST = 64 }; /* A part needs room for its numbers. */
+    enum { LEAST = 64 }; /* the room for a part's numbers */
     const int64_t limit = client_settings(a->host->clients)->max_payload;
     return a->store_is_remote && limit >= LEAST ? (size_t)limit : SIZE_MAX;
 }

@@ -87,7 +87,7 @@ struct search {
     uint64_t seq;
     bool own; /* The session itself has published the message. */
     struct mqtt_match *found;
-    struct byte_buf *identified; /* May be NULL. */
+    struct byte_buf *identified; /* Gets the matching filters that have an identifier. May be NULL. */
 };
 
 static bool on_match(void *search, void *filter)

@@ -59,7 +59,7 @@ static void update_lagging_count(struct mqtt_feed *f)
     f->behind = behind;
 }
 
-static void set_owed(struct mqtt_feed *f, uint64_t owed)
+static void set_backlog_before_retained(struct mqtt_feed *f, uint64_t owed)
 {
     f->session->queue.owed += owed - f->owed;
     f->owed = owed;
@@ -69,7 +69,7 @@ void mqtt_queue_set_backlog(struct mqtt_feed *f, uint64_t backlog)
 {
     f->backlog = backlog;
     if (f->owed > backlog)
-        set_owed(f, backlog);
+        set_backlog_before_retained(f, backlog);
     update_lagging_count(f);
 }
 
@@ -81,7 +81,7 @@ static void hold_retained_until(struct mqtt_queue *q, uint64_t seq)
 void mqtt_queue_advance_backlog(struct mqtt_feed *f, uint64_t seq, uint64_t backlog)
 {
     if (f->owed > 0) {
-        set_owed(f, f->owed - 1);
+        set_backlog_before_retained(f, f->owed - 1);
         hold_retained_until(&f->session->queue, seq);
     }
     mqtt_queue_set_backlog(f, backlog);
@@ -91,7 +91,7 @@ void mqtt_queue_await_backlog(struct mqtt_feed *f)
 {
     if (f->filter == NULL || f->shared)
         return;
-    set_owed(f, f->backlog);
+    set_backlog_before_retained(f, f->backlog);
     if (f->waiting > 0)
         hold_retained_until(&f->session->queue, f->accepted);
 }
@@ -306,7 +306,7 @@ bool mqtt_queue_admit_copy(struct mqtt_session *s, const struct mqtt_entry *copy
     mqtt_entry_set_message(q, e, mqtt_message_ref(copy->message));
     e->state = MQTT_ENTRY_PUBLISH;
     e->change = ++s->changes;
-    e->needs_save = !s->lifecycle.clean; /* Only the record has its packet id. */
+    e->needs_save = !s->lifecycle.clean; /* Only the session's record keeps its packet id. */
     set_id(q, e, id);
     append(&q->publishes, e);
     return true;
@@ -753,10 +753,10 @@ void mqtt_queue_forget_filter(struct mqtt_session *s, struct mqtt_filter *f)
         for (struct mqtt_entry *e = parked ? s->queue.parked.first : s->queue.publishes.first, *next;
              e != NULL; e = next) {
             next = e->next;
-            const bool is_adrift = e->filter == NULL && e->source.feed != NULL; /* It has overlapped. */
+            const bool is_adrift = e->filter == NULL && e->source.feed != NULL; /* left from an overlap */
             if ((e->filter != f && !is_adrift) || (e->source.feed != NULL && e->source.feed != s->reader))
                 continue;
-            /* A retained message needs no pin, and only a later connection gets it again. */
+            /* The stream need not keep a retained message, and only a later connection gets it again. */
             const bool is_begun = !parked && (e->retained ? !s->lifecycle.clean : s->reader != NULL) &&
                                   (e->sent_at != 0 || e->restored);
             if (is_begun && e->source.feed != NULL)

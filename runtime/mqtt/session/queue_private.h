@@ -37,14 +37,13 @@ void mqtt_entry_load(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_se
 /* Returns the message of the response for the caller to drop, or NULL on allocation failure. */
 struct mqtt_message *mqtt_loaded_message(const struct mqtt_entry *e, const struct mqtt_js_message *m);
 
-/* Likewise for this sequence of $MQTT_msgs. */
+/* Requests the message with this sequence of $MQTT_msgs. */
 void mqtt_stored_load(struct mqtt_session *s, uint64_t seq, mqtt_session_reply_fn *fn, void *ctx);
 
 /* copies.c: requests the copy of the entry's message, like mqtt_session_request. */
 void mqtt_copy_load(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_session_reply_fn *fn);
-/* Returns the message in such a copy for the caller to drop. NULL: it is malformed, or memory has run out. */
+/* Returns the message in a stored copy, which the caller drops. NULL: malformed, or no memory. */
 struct mqtt_message *mqtt_copy_read(slice body);
-/* Deletes the entry's copy, if it has one. */
 void mqtt_copy_discard(struct mqtt_session *s, struct mqtt_entry *e);
 
 /* pace.c: returns whether the next stored message has to wait for the socket. */
@@ -71,10 +70,10 @@ static inline bool mqtt_entry_is_shared(const struct mqtt_entry *e)
     return e->source.feed != NULL && e->source.feed->shared;
 }
 
-/* Takes a message that was sent out of the order of the session's queue, which is to pin it
+/* Takes a sent message out of the order of the session's queue, which then keeps it by a QUEUES_PIN filter
  * (mqtt/queues/wire.h). The caller saves the record and opens the queue again. */
 void mqtt_entry_pin(struct mqtt_session *s, struct mqtt_entry *e);
-/* Returns whether only a pin keeps the message of an entry in `publishes`. */
+/* Returns whether only a QUEUES_PIN filter keeps the message of an entry in `publishes`. */
 static inline bool mqtt_entry_is_pinned(const struct mqtt_entry *e)
 {
     return e->source.feed == NULL && e->source.seq != 0 && !e->retained && e->ack == NULL;

@@ -71,7 +71,7 @@ static bool is_fetched_after(const struct mqtt_message *m, uint64_t seq)
     return m->seq > seq && mqtt_sync_is_fetched(m->hdr);
 }
 
-/* Queues a retained message. A fetched one comes through no feed, so it must not count as superseded. */
+/* Queues a retained message. One from the hub has no stored copy, so it must not count as superseded. */
 static void add_retained(struct mqtt_session *s, struct mqtt_filter *f, struct mqtt_message *m)
 {
     if (is_fetched_after(m, f->retained_seq))
@@ -174,7 +174,8 @@ void mqtt_entry_load(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_se
         mqtt_stored_load(s, e->source.seq, fn, NULL);
 }
 
-/* A crash can come between the deletion of a consumer and the save that names the copies. */
+/* Returns whether the entry may have a copy that the record does not list. A crash can come between the
+ * deletion of a consumer and the save of the record. */
 static bool may_have_unlisted_copy(const struct mqtt_session *s, const struct mqtt_entry *e)
 {
     return e->restored && !e->has_copy && !e->retained && s->reader == NULL;
@@ -386,7 +387,7 @@ static bool admit_copies(struct mqtt_session *s, const struct mqtt_entry *e, sli
         assign(&copy, &other);
         choose_qos(&copy);
         if (copy.qos == 0) {
-            (void)put_entry(s, &copy, e->message, false); /* The entry itself is then declined too. */
+            (void)put_entry(s, &copy, e->message, false); /* A failure recurs for the entry itself. */
         } else if (!mqtt_queue_admit_copy(s, &copy)) {
             mqtt_fail_for(s->client, MQTT_BUSY, "unable to queue a message for all its subscriptions");
             return false;
@@ -414,7 +415,7 @@ static bool is_wanted(struct mqtt_session *s, struct mqtt_entry *e, struct byte_
     return !(mqtt_starts_with_wildcard(e->filter->subject) && m->subject.ptr[0] == '$');
 }
 
-static void clear_owed_backlog(struct mqtt_feed *f)
+static void clear_backlog_before_retained(struct mqtt_feed *f)
 {
     if (f->owed > 0)
         clear_backlog(f);
@@ -438,7 +439,7 @@ static bool backlog_goes_first(struct mqtt_session *s)
         return true;
     }
     if (q->owed > 0)
-        mqtt_each_feed(s, clear_owed_backlog);
+        mqtt_each_feed(s, clear_backlog_before_retained);
     q->retained_after = 0;
     return false;
 }

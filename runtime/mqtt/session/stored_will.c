@@ -58,7 +58,7 @@ void mqtt_will_free(struct mqtt_will *w)
     free(w);
 }
 
-/* ---- the check of its user ---- */
+/* ---- the check of the will's user ---- */
 
 struct login_record_check mqtt_will_check(const struct mqtt_account *a, const struct mqtt_will *w)
 {

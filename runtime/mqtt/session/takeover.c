@@ -169,7 +169,7 @@ slice mqtt_probe_subject(const char *node, bool verify, char out[MQTT_NAME])
 struct peer_reply {
     struct mqtt_waiter waiter;
     struct mqtt_account *account;
-    slice body; /* a static text */
+    slice body; /* the reply, a static text */
     char subject[];
 };
 

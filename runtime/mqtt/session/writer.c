@@ -34,13 +34,13 @@ struct write {
     int64_t full_until;
     unsigned flags;
     bool was_refused, is_duplicate;
-    /* Whether the leader has refused the retained value as late, and whether the record has since shown that
-     * this server still owns the session. */
+    /* seemed_late: the leader has refused the retained value as late. is_current: the record has since shown
+     * that this server still owns the session. */
     bool seemed_late, is_current;
 };
 
 struct mqtt_writer {
-    struct mqtt_pipeline pipe; /* first; its `pause` may also be the pending read of the record */
+    struct mqtt_pipeline pipe; /* must be first; its `pause` may also be the pending read of the record */
     struct mqtt_session *session;
     struct net_timer timer; /* Detects a missing reply. */
     int64_t asked_at;       /* when the record was last requested */

@@ -7,8 +7,8 @@
  * | the copy of an unacknowledged message whose consumer is to be deleted | The same. |
  * | a PUBREL of a session with consumers | $MQTT_out stays within 1 MiB. |
  *
- * New session records have an overdraft instead (hosted_mqtt_overdraft). They may use a full disk's headroom
- * while their stream is within STREAM_OVERDRAFT. */
+ * New session records have an overdraft instead (hosted_mqtt_allowed_excess). They may use a full disk's
+ * headroom while their stream is within STREAM_OVERDRAFT. */
 #include "base/memory_budget.h"
 #include "jetstream/stream/stream_private.h"
 #include "mqtt/stream/stream.h"
@@ -86,7 +86,7 @@ bool mqtt_drain_may_use_headroom(const struct incoming *d)
                STREAM_OVERDRAFT;
 }
 
-/* The measure of the stream's growth starts again once the server has room. */
+/* The count of the stream's growth above a limit starts again once the server has room. */
 void mqtt_drain_note_room(struct stream *s)
 {
     if (s->options.quota.server_has_room(s->options.quota.ctx, false))

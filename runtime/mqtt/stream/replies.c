@@ -25,7 +25,7 @@ bool mqtt_refuse(struct stream *s, slice reply, const struct js_failure *f, stru
 }
 
 /* Returns the time in MQTT_SINCE, or 0 if the headers have none. */
-static int64_t repeats_since(slice hdr)
+static int64_t original_time_of(slice hdr)
 {
     slice digits = SLICE_EMPTY;
     uint64_t since = 0;
@@ -57,7 +57,7 @@ int64_t mqtt_id_window(const struct incoming *d, slice id)
     if (is_release_id(slice_starts(id, mapped) ? slice_from(id, mapped.len) : id) ||
         slice_starts(id, SLICE_LIT("mqtt-response-")))
         return INT64_MAX;
-    const int64_t since = slice_starts(id, SLICE_LIT("copy-")) ? repeats_since(d->hdr) : 0,
+    const int64_t since = slice_starts(id, SLICE_LIT("copy-")) ? original_time_of(d->hdr) : 0,
                   age = since > 0 && since < d->ts ? d->ts - since : 0;
     return id_window(d->s) < INT64_MAX - age ? id_window(d->s) + age : INT64_MAX;
 }

@@ -15,7 +15,7 @@
 /* The header of a repeated copy, with the time since when $MQTT_msgs may have it already. */
 #define MQTT_SINCE "Nmqtt-Since"
 
-/* Takes a reply below MQTT_COPIES_REPLY. */
+/* Handles the PubAck of a copy, on a subject below MQTT_COPIES_REPLY. */
 void mqtt_copies_confirm(struct stream *, const struct stream_message *);
 
 /* ---- hooks ---- */

@@ -174,7 +174,7 @@ static void adopt_token(struct mqtt_account *a, slice json)
     pthread_mutex_unlock(&a->lock);
 }
 
-static void continue_unless(struct mqtt_account *a, const char *error)
+static void continue_unless_error(struct mqtt_account *a, const char *error)
 {
     if (error != NULL)
         end_building(a, error);
@@ -196,7 +196,7 @@ static void on_stream_names(void *ctx, const struct mqtt_reply *r)
                      "old session streams ($MQTT_sess_*) in account \"%.*s\": " MQTT_OLD_LAYOUT_REMEDY,
                      LOG_SLICE(a->account->name));
     }
-    continue_unless(a, error[0] != '\0' ? error : NULL);
+    continue_unless_error(a, error[0] != '\0' ? error : NULL);
 }
 
 /* An old Go server had one stream for each session. The Go server 2.15 converts those only when it creates
@@ -252,7 +252,7 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
     if (missing && b->at == 0)
         look_for_old_sessions(a);
     else if (retained_existed)
-        mqtt_retained_check_layout(a, b->loop, r->data, continue_unless);
+        mqtt_retained_check_layout(a, b->loop, r->data, continue_unless_error);
     else
         request_next_stream(a);
 }
@@ -290,8 +290,9 @@ static void on_record_of_domain(void *ctx, const struct mqtt_reply *r)
     restore_queues(a);
 }
 
-/* Most servers have never had a domain, and their logins are spared the search for a record under one. */
-static void look_for_other_names(struct mqtt_account *a)
+/* Checks whether any session record was stored under a domain. Most servers have never had one, and their
+ * logins then skip the search for such a record. */
+static void look_for_records_with_domain(struct mqtt_account *a)
 {
     const struct mqtt_request q = {.kind = "ML",
                                    .retry_timeout = MQTT_SHORT_RETRY_TIMEOUT,
@@ -308,7 +309,7 @@ static void request_next_stream(struct mqtt_account *a)
     const struct mqtt_building *b = &a->building;
     char subject[2 * MQTT_NAME], body[MQTT_RECORD_GET + 512];
     if (b->at == SPECS) {
-        look_for_other_names(a);
+        look_for_records_with_domain(a);
         return;
     }
     const struct stream_spec *s = &specs[b->at];

@@ -239,9 +239,9 @@ static void choose_will(struct watch *w, struct mqtt_session *s, int64_t now)
         life->will_due = 0;
 }
 
-/* Returns whether the session's will is left to the server that has stored it. That server has not failed,
- * and can check the will's user, which this one cannot. */
-static bool leaves_will_to_site(const struct watch *w, const struct mqtt_session *s)
+/* Returns whether the session's will is left to the server that has stored it. That server is still running,
+ * and can check the will's user, which this server cannot. */
+static bool leaves_will_to_its_server(const struct watch *w, const struct mqtt_session *s)
 {
     if (w->note.connected != 0 || was_written_here(w->reaper, &s->lifecycle) ||
         !mqtt_will_is_of_other_site(s))
@@ -266,7 +266,7 @@ static void reap(struct watch *w, slice id, enum mqtt_form form, const struct mq
     }
     const bool awaits_account =
         mqtt_will_awaits_account(r->account->host, w->note.connected != 0 ? w->note.will : s->will);
-    if (awaits_account || leaves_will_to_site(w, s)) {
+    if (awaits_account || leaves_will_to_its_server(w, s)) {
         schedule(w, awaits_account ? ACCOUNTS_RETRY_NS : TICK);
         mqtt_session_unload(s);
         mqtt_session_close(s);

@@ -12,7 +12,6 @@
 
 #include "mqtt/core/core.h"
 
-/* Creates the reaper of an account. */
 struct mqtt_reaper *mqtt_reaper_new(struct mqtt_account *a);
 /* Starts the reaper. Call it once, after the account's streams are ready. */
 void mqtt_reaper_start(struct mqtt_reaper *r);

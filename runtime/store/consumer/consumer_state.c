@@ -311,7 +311,7 @@ bool consumer_state_reconcile(struct consumer_state *s, uint64_t last)
         passed->a = last + 1;
         bound_moved = true;
     }
-    /* The ack of the next message with such a sequence must not delete the dead letter of a lost one. */
+    /* A later message may reuse a lost one's sequence, and its ack must not delete that one's dead letter. */
     for (const struct seqmap_entry *e;
          (e = seqmap_after(remarks_of(&s->remarks, REMARK_KEPT), last)) != NULL;)
         (void)remarks_set(&s->remarks, &(struct remark){.kind = REMARK_KEPT, .key = e->key});

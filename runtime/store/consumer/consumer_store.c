@@ -730,7 +730,7 @@ enum store_rc consumer_store_write_meta(struct consumer_store *c, slice meta, in
 
 /* ---- durability ---- */
 
-/* Returns how long a flush may wait for a store that is not saved. If the write that is out has all changes,
+/* Returns how long a flush may wait for a store that is not saved. If the write in flight has all changes,
  * only its failure needs a flush. Thousands of consumers that wait for a slow disk then look less often. */
 static int64_t flush_delay(const struct consumer_store *c)
 {

@@ -38,7 +38,7 @@ static enum store_rc make_deletion_durable(struct file_store *fs)
 {
     char path[DISK_PATH_MAX];
     fs_abandon_meta(fs);
-    (void)fs_wait_idle(fs); /* Only the end of the jobs matters here. */
+    (void)fs_wait_idle(fs); /* Only the end of the jobs matters here, and not their result. */
     (void)fs_settle(fs);    /* A failure is harmless, because the directory is deleted. */
     (void)storage_settle_edits(fs->host.port, fs->dir);
     fs_report(fs, -(int64_t)fs->msg_count, -(int64_t)fs->byte_count, 0, SLICE_EMPTY);
@@ -134,7 +134,7 @@ enum store_rc store_destroy_later(struct store *s)
 
 static enum store_rc remove_by_journal(struct file_store *fs, struct removal_job *r)
 {
-    (void)fs_wait_idle(fs); /* Only the end of the jobs matters here. */
+    (void)fs_wait_idle(fs); /* Only the end of the jobs matters here, and not their result. */
     close_for_removal(fs);
     enum store_rc rc = files_rc(storage_run_job(fs->host.port, &r->job));
     storage_edits_free(&r->job.edits);

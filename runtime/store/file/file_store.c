@@ -13,8 +13,8 @@
 #include <stdckdint.h>
 #include <stdio.h>
 
-#define CREATION_BYTES (32u << 10) /* for a new store's directories, files and pages of the journal */
-/* A stop leaves so much reserved space to the next run, because returning it costs more than index.db. */
+#define CREATION_BYTES (32u << 10) /* the disk space for a new store's files and journal pages */
+/* A stop keeps up to this much preallocated space, because releasing it costs more than writing index.db. */
 #define RESERVE_KEPT (16u << 10)
 #define INDEX_LONG   (512u << 10)
 #define SUMMARY_MIN  (64u << 10) /* A smaller block is read as quickly as a summary. */
@@ -465,7 +465,7 @@ enum store_rc file_store_open(const struct file_store_options *o, struct store *
     enum store_rc rc = open_all(fs, o);
     if (rc != STORE_OK) {
         if (fs->blocks != NULL)
-            (void)fs_wait_idle(fs); /* Only the end of the jobs matters here. */
+            (void)fs_wait_idle(fs); /* Only the end of the jobs matters here, and not their result. */
         fs_free(fs);
         return rc;
     }

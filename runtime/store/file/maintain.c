@@ -182,7 +182,7 @@ static enum store_rc sync_by_timer(struct file_store *fs, int64_t now)
     if (fs->sync != STORE_SYNC_INTERVAL || now < fs->sync_due)
         return STORE_OK;
     int64_t interval = fs->sync_interval > 0 ? fs->sync_interval : STORE_SYNC_INTERVAL_NS;
-    /* The first run comes between half an interval and one, so that streams do not all sync at once. */
+    /* The first sync comes between half an interval and one, so that streams do not all sync at once. */
     if (fs->sync_due == 0) {
         uint32_t chance;
         fs->host.random(fs->host.random_ctx, &chance, sizeof chance);
@@ -279,9 +279,9 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
     return rc != STORE_OK ? rc : recorded;
 }
 
-/* Returns true if fs_maintain may have work that has no deadline. Only its rounds tell what sealed blocks
+/* Returns true if fs_maintain may have work without a deadline. Only its visits show what sealed blocks
  * need. */
-static bool has_undated_work(struct file_store *fs)
+static bool has_work_without_deadline(struct file_store *fs)
 {
     struct store_status status;
     fs_status(&fs->base, &status);
@@ -298,7 +298,7 @@ int64_t store_maintenance_due(struct store *s, int64_t now)
     if (s->kind != STORE_FILE)
         return STORE_TIME_NONE;
     struct file_store *fs = fs_of(store_local(s));
-    if (fs->closed || has_undated_work(fs))
+    if (fs->closed || has_work_without_deadline(fs))
         return now;
     const struct block *b = last_block(fs);
     int64_t due = fs->index_stale ? fs->index_due : INT64_MAX;

@@ -138,7 +138,7 @@ static void run_account_backup(void)
             print_step(++step, all, s, SLICE_LIT("was deleted meanwhile"));
             continue;
         }
-        /* No job moves to a mirror, so the leases begin with the first other stream. */
+        /* No job moves to a mirror, so the backup leases begin with the first stream that is none. */
         if (!has_leases && json_get(s->config, "mirror").len == 0) {
             unleased = account_leases_take(all);
             has_leases = true;
@@ -200,11 +200,11 @@ static void find_existing(struct account_streams all)
         if (s == NULL)
             continue;
         slice reply = api_try_through_outage(cli_format("STREAM.INFO.%s", s->name), SLICE_EMPTY);
-        /* A restore sets the files of a stream aside that a single server could not recover. */
+        /* If a single server could not recover the stream, a restore sets its files aside. */
         bool has_failed = api_error(reply) == API_STREAM_OFFLINE_REASON && failed_streams().len > 0;
         s->info = api_error(reply) == API_STREAM_NOT_FOUND || has_failed ? SLICE_EMPTY : reply;
         if (api_error(s->info) == API_STREAM_OFFLINE_REASON &&
-            replaced_are_kept()) /* It can be neither compared nor saved. */
+            replaced_are_kept()) /* Such a stream can be neither compared nor saved. */
             api_check(s->info, cli_format("nothing was restored, because stream %s exists", s->name));
         s->backup.sought = (uint64_t)json_get_int(s->info, "state.first_seq");
     }
@@ -247,7 +247,7 @@ static void delete_unused(struct account_streams all)
     }
 }
 
-/* Returns whether an earlier run has created the existing stream from this backup. Such a stream is newer
+/* Returns whether an earlier attempt has created the existing stream from this backup. Such a stream is newer
  * than the backup and its messages, and has no older ones besides them. It may have taken and removed
  * messages since. */
 static bool is_restored(const struct account_stream *s)
@@ -277,10 +277,10 @@ static bool has_lost_only_expired(const struct account_stream *s)
             json_get_time(s->info, "ts") - s->backup.time_before >= age);
 }
 
-/* Fails if streams of the backup exist and were not restored by an earlier run. A restored stream with fewer
- * messages than its backup is refused too, because the user may want those back. A queue may
- * have given them to its restored copy. Only an unfinished run passes over a stream whose messages have
- * expired. */
+/* Fails if streams of the backup exist and were not restored by an earlier attempt. A restored stream with
+ * fewer messages than its backup is refused too, because the user may want those back. A queue may have given
+ * them to its restored copy. Only an attempt that continues an unfinished one skips a stream whose messages
+ * have expired. */
 static void refuse_existing(struct account_streams all)
 {
     bool unfinished = false;

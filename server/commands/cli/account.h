@@ -18,7 +18,7 @@ struct account_stream {
     const char *directory;
     slice record; /* empty in a backup of the `nats` tool */
     slice info;   /* the server's reply; empty if it has no such stream */
-    slice lease;  /* The ID of the lease on the stream, or empty. */
+    slice lease;  /* The ID of the backup lease on the stream, or empty. */
 
     /* These belong to account_redrives.c. */
     /* The routes from this stream to the streams that receive its dead letters. */
@@ -84,17 +84,17 @@ bool account_delete_existing(struct account_streams, const char *directory);
 
 /* Records that `dead` takes dead letters of `origin`. */
 void account_redrives_watch(struct account_stream *origin, struct account_stream *dead);
-/* Call these around the backup of each stream, and the first also before its lease. The second fails if a job
- * may be missing. */
+/* Call the first before a stream's lease and before its backup, and the second after the backup. The second
+ * fails if a job may be missing. */
 void account_redrives_before(struct account_stream *);
 void account_redrives_after(struct account_streams, const struct account_stream *);
 
 /* ==== account_leases.c */
 
-/* Takes a lease on each stream that is not `taken`, if the server offers that. Returns NULL, or a stream that
- * gets none although jobs can leave it. */
+/* Takes a backup lease on each stream that is not `taken`, if the server supports that. Returns NULL, or a
+ * stream that gets no lease although jobs can leave it. */
 const struct account_stream *account_leases_take(struct account_streams);
-/* Warns of that stream, unless it is NULL. */
+/* Warns that the stream has no backup lease. NULL is allowed. */
 void account_leases_warn(const struct account_stream *unleased);
 /* Releases the lease of a stream that has just been saved. Fails if it has lapsed, and a job may be missing.
  */

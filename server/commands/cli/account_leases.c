@@ -6,7 +6,7 @@
 
 #define RENEW_INTERVAL NS_PER_SECOND
 
-/* A server without leases refuses the request's member, or misses its deliver subject. */
+/* The errors of a server without leases: it refuses the unknown member, or misses the deliver subject. */
 enum { API_BAD_DELIVER_SUBJECT = 10015, LEASE_ID_LEN = 22 };
 
 static slice request(const struct account_stream *s, const char *member, slice id, bool has_consumers)
@@ -17,12 +17,12 @@ static slice request(const struct account_stream *s, const char *member, slice i
 }
 
 /* MQTT's sessions are saved before the messages that they refer to, and applications move no jobs there. */
-static bool is_of_mqtt(const struct account_stream *s)
+static bool is_mqtt_stream(const struct account_stream *s)
 {
     return slice_starts(slice_str(s->name), SLICE_LIT("$MQTT_"));
 }
 
-static bool may_pass_jobs_on(slice info)
+static bool may_move_jobs_to_other_stream(slice info)
 {
     return json_get_int(info, "state.consumer_count") > 0 ||
            !slice_eq_str(json_get_text(info, "config.retention"), "limits");
@@ -34,7 +34,7 @@ const struct account_stream *account_leases_take(struct account_streams all)
     const struct account_stream *unleased = NULL;
     bool is_wanted = flag_number("lease", 1) != 0, is_offered = true;
     for (struct account_stream *s = all.items; s < all.items + all.count; s++) {
-        if (s->taken || is_of_mqtt(s))
+        if (s->taken || is_mqtt_stream(s))
             continue;
         if (is_wanted && is_offered) {
             account_redrives_before(s);
@@ -43,11 +43,11 @@ const struct account_stream *account_leases_take(struct account_streams all)
             cli_scope_end(outer);
             is_offered = error != API_INVALID_JSON && error != API_BAD_DELIVER_SUBJECT;
         }
-        /* After any other error the release fails, as that of a lease which has lapsed. */
+        /* After any other error the lease counts as taken, and its release fails as if it had lapsed. */
         if (is_wanted && is_offered) {
             s->lease = id;
             connection_repeat(cli_format("$JS.SNAPSHOT.ACK.lease.%.*s", CLI_S(id)), RENEW_INTERVAL);
-        } else if (unleased == NULL && may_pass_jobs_on(s->info)) {
+        } else if (unleased == NULL && may_move_jobs_to_other_stream(s->info)) {
             unleased = s;
         }
     }
@@ -63,8 +63,9 @@ void account_leases_warn(const struct account_stream *unleased)
                  unleased->name);
 }
 
-/* Returns a stream that has been saved, and has taken a message from a client since, or NULL. */
-static const struct account_stream *find_grown(struct account_streams all, const struct account_stream *but)
+/* Returns a stream that has been saved, and has since stored a client's message, or NULL. */
+static const struct account_stream *find_grown_stream(struct account_streams all,
+                                                      const struct account_stream *but)
 {
     for (const struct account_stream *s = all.items; s < all.items + all.count; s++) {
         if (s != but && s->directory != NULL && json_get(s->config, "subjects").len > 0 &&
@@ -79,7 +80,8 @@ void account_leases_release(struct account_streams all, const struct account_str
     if (s->lease.len == 0 || api_error(request(s, "midge_release", s->lease, false)) == 0)
         return;
     slice info = api_stream_info(s->name);
-    const struct account_stream *grown = info.len > 0 && may_pass_jobs_on(info) ? find_grown(all, s) : NULL;
+    const struct account_stream *grown =
+        info.len > 0 && may_move_jobs_to_other_stream(info) ? find_grown_stream(all, s) : NULL;
     if (grown != NULL)
         cli_fail(
             CLI_FAILED,

@@ -76,8 +76,8 @@ static unsigned backup_rank(const struct account_stream *s)
     return keeps_messages(s);
 }
 
-/* Of two queues, the one that a lease burdens more comes first, because the first needs none. */
-static int64_t tightness_of(const struct account_stream *s)
+/* Of two queues, the one with tighter limits is saved first, because the first needs no backup lease. */
+static int64_t limit_tightness_of(const struct account_stream *s)
 {
     if (json_get_int(s->config, "max_msgs_per_subject") > 0)
         return 3;
@@ -111,7 +111,7 @@ void account_order_backup(struct account_streams all)
 {
     for (struct account_stream *s = all.items; s < all.items + all.count; s++) {
         s->rank = backup_rank(s);
-        s->size = !keeps_messages(s) * tightness_of(s);
+        s->size = !keeps_messages(s) * limit_tightness_of(s);
         for (struct json_walk w = json_walk_of(origins_of(s)); json_next(&w);) {
             struct account_stream *origin = find_origin(all, w.value);
             if (origin != NULL && keeps_messages(origin))

@@ -10,7 +10,7 @@
 
 #include <midge/headers.h>
 
-/* An adopted entry has its original's sequence in this header, which tells it from a client's write. */
+/* An adopted entry has its original's sequence in this header, unlike a client's write. */
 #define ADOPTED_HEADER "Midge-Adopted"
 
 enum { BATCH = 256 };
@@ -25,14 +25,14 @@ struct adoption {
 
 static char advice[2 * 256];
 
-/* A failure has printed the advice already. */
+/* Prints how to continue an interrupted command, unless a failure has printed that advice already. */
 static void note_interruption(void)
 {
     if (interrupt_is_signal())
         cli_note("%s", advice);
 }
 
-/* Returns the header lines that an adopted entry keeps. The server's own would act on the stream again. */
+/* Returns the header lines that an adopted entry keeps. The server's would act on the stream again. */
 static slice kept_headers(const struct adoption *a, slice headers)
 {
     struct codec_out out = cli_buffer();
@@ -95,7 +95,7 @@ static slice bucket_in(slice entry, slice *rest)
     return cli_split(rest, '.');
 }
 
-/* Adopts the entries. The originals of each run of one bucket are purged at its end, which makes room. */
+/* Republishes the entries. It purges the originals after each bucket's entries, to make room. */
 static void adopt_batch(struct adoption *a, const slice *entries, size_t count)
 {
     for (size_t i = 0; i < count; i++) {

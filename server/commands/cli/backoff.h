@@ -7,11 +7,9 @@
 
 #include "server/commands/cli/cli.h"
 
-/* Returns the configuration with the flag applied. */
 slice backoff_apply(slice config);
-/* If the flag's setting is why the server has refused `*config`, replaces it by the API's backoff and returns
- * true.
- */
+/* If the server has refused `*config` because of midge.backoff, replaces that setting by the API's `backoff`
+ * and returns true. */
 bool backoff_fall_back(slice *config, slice reply);
 /* Returns the value of midge.backoff, or an empty slice. */
 slice backoff_setting(slice config);

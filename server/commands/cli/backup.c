@@ -299,8 +299,8 @@ static slice snapshot_request(slice chunks, slice lease)
     return json_set(request, "jsck", flag_on("check") ? SLICE_LIT("true") : SLICE_EMPTY);
 }
 
-/* Asks for the stream's runs too, by which the next backup recognizes its history. Other servers refuse that
- * member. */
+/* Also asks for the server runs that have written the stream, by which the next backup recognizes its
+ * history. Other servers refuse that member. */
 static slice begin_snapshot(slice stream, slice request)
 {
     const slice suffix = cli_format("STREAM.SNAPSHOT.%.*s", CLI_S(stream));

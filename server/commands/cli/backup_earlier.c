@@ -101,8 +101,8 @@ static bool has_other_history(slice earlier, slice later)
             json_get_time(later, "first_ts") > json_get_time(earlier, "last_ts"));
 }
 
-/* Removes the first run from a list (jetstream/stream/runs.h). Returns its ID, and sets the sequence after
- * which it began. */
+/* Removes the first server run from a list (jetstream/stream/runs.h). Returns its ID, and sets the sequence
+ * after which it began. */
 static slice take_run(slice *runs, int64_t *start)
 {
     const slice id = cli_split(runs, ' ');
@@ -110,9 +110,9 @@ static slice take_run(slice *runs, int64_t *start)
     return id;
 }
 
-/* Returns whether the later state lacks the run that wrote the end of the earlier one, or has left it before
- * that end. This also holds when the messages are gone. Without the runs of both it returns false. */
-static bool has_left_run(slice earlier, slice later)
+/* Returns whether the later state lacks the server run that wrote the end of the earlier one, or has left
+ * that run before that end. This needs no messages, but both states must list their runs. */
+static bool has_diverged(slice earlier, slice later)
 {
     slice was = json_get_text(earlier, "midge_runs"), is = json_get_text(later, "midge_runs");
     const int64_t last = json_get_int(earlier, "last_seq");
@@ -158,9 +158,9 @@ const char *backup_lacks(struct backup_files earlier, struct backup_files later)
         return cli_str(
             cli_format("the %lld messages that stream %.*s had before it was created again or set back",
                        messages, CLI_S(name)));
-    /* A mirror gets the same messages again. */
+    /* A mirror is exempt, because it fetches the same messages again. */
     if (messages > 0 && json_get(is, "config.mirror").len == 0 &&
-        has_left_run(json_get(was, "state"), json_get(is, "state")))
+        has_diverged(json_get(was, "state"), json_get(is, "state")))
         return cli_str(cli_format("proof that stream %.*s was not created again or set back", CLI_S(name)));
     if (messages > 0 && was_emptied(is) && !is_brokers)
         return cli_str(cli_format("all %lld messages of stream %.*s", messages, CLI_S(name)));
@@ -204,7 +204,7 @@ static bool link_files(const char *from, const char *to)
 /* Moves a stream's backup to `kept`/TIME. Returns its new path, or NULL with errno. */
 static const char *keep_in(const char *kept, const char *from, const char *name, mover move)
 {
-    static time_t began; /* The timestamp for the directory's name, which all streams of one run share. */
+    static time_t began; /* The timestamp for the directory's name, which all streams of one backup share. */
     char stamp[32];
     const char *place;
     began = began != 0 ? began : time(NULL);

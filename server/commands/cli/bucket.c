@@ -67,9 +67,9 @@ void bucket_add(enum bucket_kind kind)
         copies_with_flags(with_flags(bucket_config(kind, bucket_operand())), bucket_stream(kind, ""));
     if (json_get(config, "mirror").len > 0)
         config = json_set(config, "subjects", SLICE_EMPTY);
-    stream_create(
-        cli_format("bucket %s", operand(0)),
-        copies_with_transforms(bucket_stream(kind, operand(0)), SLICE_EMPTY, config, copies_origin_config));
+    stream_create(cli_format("bucket %s", operand(0)),
+                  copies_with_transforms(bucket_stream(kind, operand(0)), SLICE_EMPTY, config,
+                                         copies_request_origin_config));
     output_line("Bucket %s was created", operand(0));
 }
 

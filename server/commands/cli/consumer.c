@@ -500,7 +500,7 @@ static int64_t sequence_at_time(void)
         cli_fail(CLI_USAGE, "--time takes a time such as 2030-01-31T08:00:00Z or a duration such as 2h");
     /* The end is read first, so that a message which arrives meanwhile is not skipped. */
     const slice stream = api_call(what, cli_format("STREAM.INFO.%s", operand(0)), SLICE_EMPTY);
-    /* The Go server takes a time beyond the range of its clock for another one. */
+    /* The Go server misreads a time beyond the range of its clock. */
     if (!is_duration && js_time_ns(parsed) == INT64_MAX)
         return api_sum(json_get_int(stream, "state.last_seq"), 1);
     if (!is_duration && js_time_ns(parsed) <= 0)

@@ -81,7 +81,7 @@ static slice request_problems(void)
     if (!connection_is_logged_in())
         return SLICE_EMPTY;
     connection_expect_denial(true);
-    /* A slow scan gets half of the time. The reply then has the problems of the scan before it. */
+    /* A slow scan for problems gets half of the timeout. The reply then has the previous scan's. */
     const slice subject = SLICE_LIT(USER_INFO);
     if (connection_request(subject, SLICE_EMPTY, SLICE_LIT(USER_INFO_SCAN), &m,
                            deadline - (deadline - cli_now()) / 2) &&

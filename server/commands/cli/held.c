@@ -38,8 +38,8 @@ struct held_job held_job_of(const char *stream, int64_t seq)
         SLICE_EMPTY);
     if (json_get_int(info, "midge_dead_letter.held") == 0)
         return none;
-    /* A letter of an earlier stream of that name, or of another account, has the sequence of another message.
-     */
+    /* The time is compared too: a dead letter of an earlier stream of that name, or of another account, has
+     * the sequence of another message. */
     const int64_t stored = json_get_time(get_if_allowed(job.stream, job.seq), "time");
     return stored != 0 && stored == json_get_time(
                                         json_of_text(header_of(headers, "Midge-Dead-Letter-Time-Stamp")), "")

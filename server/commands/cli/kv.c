@@ -333,7 +333,7 @@ static slice entry_of(int64_t revision)
     return entry;
 }
 
-/* Returns the text with the publisher that the server has stamped between `before` and `after`, or none. */
+/* Returns the verified publisher in the headers, between the texts `before` and `after`, or an empty text. */
 static slice publisher_text(slice headers, const char *before, const char *after)
 {
     slice name;
@@ -401,7 +401,7 @@ static void run_purge(void)
     output_line("%s > %s was purged", operand(0), operand(1));
 }
 
-/* Returns the header lines that describe a value, without those of one write or of the server. */
+/* Returns the header lines that describe a value, without the server's or those of a single write. */
 static slice own_header_lines(slice headers)
 {
     char *kept = cli_alloc(2 * headers.len + 1);

@@ -12,7 +12,6 @@
  * need no decoding. `payload` replaces the message's own. `place` is NULL unless a consumer has delivered it.
  */
 slice message_json(const struct nats_message *, slice payload, const struct codec_ack_reply *place);
-/* Prints the object as one line. */
 void message_print_json(slice json);
 
 #endif

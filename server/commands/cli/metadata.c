@@ -7,7 +7,7 @@
 
 #define NO_VALUE SLICE_LIT("\"\"")
 
-static bool outlasts_updates(slice key)
+static bool key_outlasts_updates(slice key)
 {
     return js_metadata_is_setting(key) || slice_eq_str(key, JS_PIN_KEY);
 }
@@ -44,7 +44,7 @@ static slice add_omitted(slice before, slice after, bool with_values)
 {
     const struct json_index has = json_index_of(json_get(after, "metadata"));
     for (struct json_walk w = json_walk_of(json_get(before, "metadata")); json_next(&w);) {
-        if (outlasts_updates(w.key) && json_index_get(&has, w.key).len == 0 && !api_is_go_server())
+        if (key_outlasts_updates(w.key) && json_index_get(&has, w.key).len == 0 && !api_is_go_server())
             after = with_key(after, w.key, with_values ? w.value : NO_VALUE);
     }
     return after;
@@ -55,7 +55,7 @@ slice metadata_keep_settings(slice before, slice given)
     bool keeps = pin_of(given).len == 0 && !slice_eq_str(pin_of(before), "false");
     slice after = keeps ? add_omitted(before, given, true) : given;
     for (struct json_walk w = json_walk_of(json_get(given, "metadata")); json_next(&w);) {
-        if (outlasts_updates(w.key) && slice_eq(w.value, NO_VALUE))
+        if (key_outlasts_updates(w.key) && slice_eq(w.value, NO_VALUE))
             after = with_key(after, w.key, SLICE_EMPTY);
     }
     return after;

@@ -12,7 +12,6 @@
 
 /* Returns the key of a setting that `after` adds or changes, or an empty slice. */
 slice metadata_first_new_setting(slice before, slice after);
-/* Returns the configuration with --pin or --no-pin applied. */
 slice metadata_with_pin(slice config);
 /* Returns the configuration that a server makes of `before` for an update to `given`, such as a file's. */
 slice metadata_keep_settings(slice before, slice given);

@@ -197,7 +197,7 @@ static void add_sentence(struct json_list *list, slice text)
     json_list_add(list, json_of_text(text));
 }
 
-slice pending_obstacles(slice info)
+slice pending_describe_blockers(slice info)
 {
     struct json_list all = json_list_new();
     const slice c = json_get(info, "config"), target = json_get_text(c, "deliver_subject");
@@ -242,7 +242,7 @@ static void print_summary(void)
         return;
     output_line("Not delivered yet: %lld. Waiting pulls: %lld.", (long long)json_get_int(info, "num_pending"),
                 (long long)json_get_int(info, "num_waiting"));
-    for (struct json_walk w = json_walk_of(pending_obstacles(info)); json_next(&w);)
+    for (struct json_walk w = json_walk_of(pending_describe_blockers(info)); json_next(&w);)
         output_line("Warning: %.*s", CLI_S(json_get_text(w.value, "")));
 }
 
@@ -294,7 +294,7 @@ static void end_message(slice payload, const char *action)
     const slice in_domain = json_get_text(page, "domain_ack_prefix");
     const bool is_in_domain = slice_starts(slice_str(settings_get()->api_prefix), SLICE_LIT("$JS.")) &&
                               strcmp(settings_get()->api_prefix, "$JS.API") != 0;
-    /* A consumer of the same names in another domain would take the short form too. */
+    /* A consumer of the same name in another domain would also take an ack on the short subject. */
     const slice prefix = is_in_domain && in_domain.len > 0 ? in_domain : json_get_text(page, "ack_prefix");
     struct nats_message m;
     question_confirm("%s message %lld of %.*s", action, seq, CLI_S(consumer_label()));

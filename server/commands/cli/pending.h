@@ -9,6 +9,6 @@
  * user or the server does not allow the list. */
 slice pending_describe_oldest(slice stream, slice consumer);
 /* Returns a JSON array of sentences about what holds up the consumer with this info. */
-slice pending_obstacles(slice info);
+slice pending_describe_blockers(slice info);
 
 #endif

@@ -14,7 +14,7 @@ enum { STATUS_NO_MESSAGES = 404, STATUS_TIMEOUT = 408, STATUS_WRONG_PIN = 423 };
 
 #define SIGNAL_POLL (NS_PER_SECOND / 10)
 
-/* What the end of the process has to undo. */
+/* The state that must be cleaned up when the process ends. */
 static struct {
     bool may_be_pinned;
     unsigned sid;
@@ -64,8 +64,8 @@ void puller_undo_with(void (*undo)(void))
     interrupt_check();
 }
 
-/* Returns the end of the next step of a wait, after which a signal takes effect. */
-static int64_t step_toward(int64_t end)
+/* Returns when the next short wait toward `end` ends. A signal takes effect only between such waits. */
+static int64_t end_of_next_wait(int64_t end)
 {
     interrupt_check();
     return open_puller.may_be_pinned && end - cli_now() > SIGNAL_POLL ? cli_now() + SIGNAL_POLL : end;
@@ -74,13 +74,13 @@ static int64_t step_toward(int64_t end)
 void puller_sleep(int64_t ns)
 {
     for (const int64_t end = api_sum(cli_now(), ns); cli_now() < end;)
-        connection_sleep(step_toward(end) - cli_now());
+        connection_sleep(end_of_next_wait(end) - cli_now());
 }
 
 static bool await_delivery(struct nats_message *m, int64_t end)
 {
     while (cli_now() < end) {
-        if (connection_next(m, step_toward(end)) && m->sid != CONNECTION_INBOX_SID)
+        if (connection_next(m, end_of_next_wait(end)) && m->sid != CONNECTION_INBOX_SID)
             return true;
     }
     return false;
@@ -119,7 +119,7 @@ void puller_close(void)
 {
     if (open_puller.pin[0] == '\0')
         return;
-    connection_unsubscribe(open_puller.sid); /* A pull that still waits would get the next pin. */
+    connection_unsubscribe(open_puller.sid); /* A pull that still waits would be pinned again. */
     const slice info = optional_call("INFO", SLICE_EMPTY);
     for (struct json_walk w = json_walk_of(json_get(info, "priority_groups")); json_next(&w);) {
         if (!slice_eq_str(json_get_text(w.value, "pinned_client_id"), open_puller.pin))

@@ -10,14 +10,14 @@
 #define FLAG_GROUP {"group", FLAG_TEXT, "NAME", "group", "pull in this priority group (the consumer's first)"}
 
 struct puller {
-    slice config; /* the consumer's, as JSON */
+    slice config; /* the consumer's configuration, as JSON */
     slice request, inbox;
     int64_t wait; /* the ns for which one pull waits */
 };
 
 /* Returns "consumer STREAM > CONSUMER", for errors. */
 slice consumer_label(void);
-/* Sends a request about that consumer, and fails on an error. */
+/* Sends a request about the consumer of the first two operands, and fails on an error. */
 slice consumer_call(const char *verb, slice body);
 
 struct puller puller_open(void);
@@ -26,7 +26,7 @@ bool puller_next(struct puller *, struct nats_message *);
 /* Gives up the pin of a priority group if the puller still has it, so that a worker need not wait for its
  * timeout. */
 void puller_close(void);
-/* Does what interrupt_undo_with does, and keeps the puller's own undo. */
+/* Works like interrupt_undo_with, but the puller's own cleanup still runs too. */
 void puller_undo_with(void (*undo)(void));
 /* Waits, unless a signal ends the process. */
 void puller_sleep(int64_t ns);

@@ -30,8 +30,9 @@ static bool consumers_cover_all_messages(const struct reader_options *o, slice i
 {
     const int64_t messages = json_get_int(info, "state.messages");
     return messages <= 0 ||
-           claims_at_least(json_get(optional_stream_request(o, "CONSUMER.LIST", SLICE_EMPTY), "consumers"),
-                           SLICE_LIT("[\">\"]")) >= messages;
+           min_awaited_messages(
+               json_get(optional_stream_request(o, "CONSUMER.LIST", SLICE_EMPTY), "consumers"),
+               SLICE_LIT("[\">\"]")) >= messages;
 }
 
 static bool consumer_is_harmless(const struct reader_options *o, slice info)

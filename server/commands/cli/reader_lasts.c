@@ -10,8 +10,8 @@
 #include "server/commands/cli/json.h"
 #include "server/commands/cli/reader_private.h"
 
-/* A stream with more subjects lists them only after a later message was met. That list also has the subjects
- * that are new by then. */
+/* The most subjects that are listed in advance. With more, they are listed only after a later message has
+ * arrived, and then include those that are new by then. */
 enum { LISTED_FIRST_MAX = 10000 };
 
 struct seen_subject {
@@ -72,7 +72,7 @@ static slice list_subjects(const struct reader_options *o)
 
 /* Passes on the last message of each subject that was not seen. Returns false if the user may not get
  * messages. */
-static bool get_unseen(struct lasts *l, slice subjects)
+static bool get_unseen_subjects(struct lasts *l, slice subjects)
 {
     bool goes_on = true, may_get = true;
     for (struct json_walk w = json_walk_of(subjects); goes_on && may_get && json_next(&w);) {
@@ -93,7 +93,7 @@ static bool get_unseen(struct lasts *l, slice subjects)
 
 void reader_run_lasts(const struct reader_options *o)
 {
-    static struct lasts l; /* It is static, because a failure ends the process. */
+    static struct lasts l; /* Static, so that it stays reachable when a failure exits. */
     const slice state = json_get(request_if_allowed(o, "INFO", SLICE_EMPTY), "state");
     const int64_t count = json_get_int(state, "num_subjects");
     const slice subjects = count > 0 && count <= LISTED_FIRST_MAX ? list_subjects(o) : SLICE_EMPTY;
@@ -104,8 +104,8 @@ void reader_run_lasts(const struct reader_options *o)
     pass.ctx = &l;
     reader_run_in_order(&pass);
     if (l.later > 0 && (int64_t)l.seen.count < count &&
-        !get_unseen(&l, subjects.len > 0 ? subjects : list_subjects(o))) {
-        /* Only the later messages can show this user what was replaced. */
+        !get_unseen_subjects(&l, subjects.len > 0 ? subjects : list_subjects(o))) {
+        /* A user without gets can learn of replaced messages only by reading the later ones. */
         pass = *o;
         pass.start_seq = l.later;
         pass.policy = "all";

@@ -212,7 +212,7 @@ static const char *without_replaced_logins(const struct settings *s, slice conte
 
 /* Returns whether the variable of this key replaces the server or the user that the context names. Any other
  * variable only completes its login, as a password does, or a token beside credentials. */
-static bool names_another_place(slice context, const char *key)
+static bool variable_overrides_server_or_user(slice context, const char *key)
 {
     if (names_have("url cert", slice_str(key)))
         return json_get_text(context, key).len > 0;
@@ -259,7 +259,8 @@ static void note_overrides(struct settings *s, slice context)
             continue;
         names = cli_format("%.*s%s%s", CLI_S(names), count++ > 0 ? ", " : "", all[i].variable);
         server = server || i == 0;
-        s->leaves_context = s->leaves_context || (is_named && names_another_place(context, all[i].key));
+        s->leaves_context =
+            s->leaves_context || (is_named && variable_overrides_server_or_user(context, all[i].key));
     }
     if (count > 0)
         cli_note("%.*s %s the %s of the context %s", CLI_S(names), count == 1 ? "overrides" : "override",

@@ -21,7 +21,7 @@ struct settings {
     bool tls_first;
     /* A variable replaces or supplies the server or the login of the context that --context names. */
     bool overrides_context;
-    /* Such a variable names another server or user than the context does. */
+    /* A variable names another server or user than the context of --context does. */
     bool leaves_context;
     int64_t timeout; /* ns */
 };

@@ -294,7 +294,7 @@ static void warn_of_inherited_denials(const char *name, slice config)
 static void run_copy(void)
 {
     const char *from = operand_name(0, "stream"), *name = operand_name(1, "stream");
-    slice original = stream_unsealed(json_get(info_of(from), "config"));
+    slice original = stream_before_seal(json_get(info_of(from), "config"));
     slice config = with_flags(config_file_of_stream(inherited_config(original)));
     bool copies = json_item_count(json_get(config, "sources")) > 0 || json_get(config, "mirror").len > 0;
     if (json_item_count(json_get(config, "subjects")) > 0 &&

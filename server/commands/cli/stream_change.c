@@ -42,13 +42,13 @@ static void check_settings(slice title, slice before, slice after)
         cli_fail(CLI_FAILED, "%.*s: %.*s", CLI_S(title), CLI_S(why));
 }
 
-slice stream_creatable(slice config)
+slice stream_config_for_creation(slice config)
 {
     return json_get(config, "mirror").len > 0 ? config : json_set(config, "mirror_direct", SLICE_EMPTY);
 }
 
 /* A seal sets discard new, which counters and schedules otherwise exclude. */
-slice stream_unsealed(slice config)
+slice stream_before_seal(slice config)
 {
     if (json_get_bool(config, "sealed") &&
         (json_get_bool(config, "allow_msg_counter") || json_get_bool(config, "allow_msg_schedules")))
@@ -58,7 +58,8 @@ slice stream_unsealed(slice config)
 
 slice stream_create(slice title, slice config)
 {
-    config = metadata_with_pin(flag_given("allow-mirror-direct") ? config : stream_creatable(config));
+    config =
+        metadata_with_pin(flag_given("allow-mirror-direct") ? config : stream_config_for_creation(config));
     check_settings(title, SLICE_EMPTY, config);
     stream_confirm_creation("create", title, config, SLICE_EMPTY);
     slice info = api_try(cli_format("STREAM.CREATE.%.*s", CLI_S(json_get_text(config, "name"))), config);
@@ -81,7 +82,7 @@ slice stream_send_update(slice title, slice info, slice after)
     if (flag_on("dry-run"))
         config_check_update(&streams, &changes, title);
     mistakes_of_stream(title, changes.before, changes.after);
-    mistakes_of_lost_subjects(title, changes.before, changes.after, NULL);
+    mistakes_of_lost_letters(title, changes.before, changes.after, NULL);
     if (flag_on("dry-run") || !question_is_skipped()) {
         struct risks risks = risks_of_stream(&changes, info);
         if (flag_on("dry-run")) {
@@ -96,7 +97,7 @@ slice stream_send_update(slice title, slice info, slice after)
     }
     const slice updated =
         api_call(title, cli_format("STREAM.UPDATE.%s", name), metadata_name_removals(before, after));
-    if (copies_adopts(before, after))
+    if (copies_promotion_needs_adopt(before, after))
         (void)adopt_entries(name);
     return updated;
 }

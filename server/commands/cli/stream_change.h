@@ -16,9 +16,9 @@ void stream_confirm_creation(const char *verb, slice title, slice config, slice 
 slice stream_ignored_setting(slice before, slice after);
 /* Returns the configuration without the mirror_direct that a promoted mirror keeps, and a new stream cannot
  * have. */
-slice stream_creatable(slice config);
+slice stream_config_for_creation(slice config);
 /* Returns the configuration that a sealed stream can have had before its seal. */
-slice stream_unsealed(slice config);
+slice stream_before_seal(slice config);
 /* Creates the stream, and returns its info. */
 slice stream_create(slice title, slice config);
 /* Shows the changes from the configuration in `info` to `after`, and makes them. Returns the new info, or an

@@ -155,7 +155,7 @@ bool tier_checkpoint_names_object(const struct listed_checkpoint *k, struct tier
 static void collect_names(struct listed_checkpoint *k)
 {
     const struct manifest *m = &k->c.manifest;
-    k->named = cli_alloc((m->count + m->garbage_count + 2 + TIER_RUN_MAX) * sizeof *k->named);
+    k->named = cli_alloc((m->count + m->garbage_count + 2 + TIER_WAVE_MAX) * sizeof *k->named);
     k->named[k->named_count++] = k->object.nonce;
     k->named[k->named_count++] = m->checkpoint.nonce;
     for (unsigned i = 0; i <= m->pending_more; i++)
@@ -291,7 +291,7 @@ const struct tier_listing *tier_list(const char *config_file, const char *accoun
 /* Copies an intact part out of the bytes that were downloaded from the offset `from` on. */
 static bool copy_part(slice downloaded, size_t from, struct segment_part part, struct byte_buf *out)
 {
-    downloaded.ptr = slice_ptr(downloaded); /* An empty buffer has no pointer. */
+    downloaded.ptr = slice_ptr(downloaded); /* An empty buffer's pointer is NULL. */
     slice bytes = slice_first(slice_from(downloaded, part.at - from), part.len);
     out->len = 0;
     buf_bytes(out, slice_ptr(bytes), bytes.len);

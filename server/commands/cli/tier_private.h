@@ -40,8 +40,8 @@ void tier_run_init(void);
 
 /* ---- tier_running.c ---- */
 
-slice tier_info_of(const char *name);
-slice tier_without_commands(slice config);
+slice tier_stream_info(const char *name);
+slice tier_config_without_commands(slice config);
 /* Removes the recovery's metadata keys from the stream. They are pinned, so that no application's update ends
  * the recovery, and only an update that unpins removes them. `former` is the configuration with the pin and
  * the seal that the stream should have afterwards. */

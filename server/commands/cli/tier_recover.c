@@ -60,8 +60,8 @@ static const struct listed_stream *origin_of_restored(const struct tier_listing 
     return count == 1 ? origin : NULL;
 }
 
-/* Returns whether a deleted recovery has messages of its own, and the current history has not gone on since.
- * The bucket does not tell whether that was a rehearsal, or the stream's successor. */
+/* Returns whether a deleted stream recovered from this one has messages of its own, and the current history
+ * has not gone on since. The bucket does not say whether that was a test or its successor. */
 static bool has_deleted_successor(const struct listed_stream *s)
 {
     for (const struct listed_checkpoint *k = s->heads; k != NULL; k = k->next) {
@@ -174,7 +174,7 @@ static void create(struct choice c, const char *name)
     const struct listed_checkpoint *k = c.checkpoint;
     slice origin =
         cli_format("%s/%s/%016llx", location_of(c), k->name, (unsigned long long)k->c.manifest.uploaded);
-    slice config = tier_without_commands(json_set(flags_apply(k->c.config), "sealed", SLICE_EMPTY));
+    slice config = tier_config_without_commands(json_set(flags_apply(k->c.config), "sealed", SLICE_EMPTY));
     config = json_set(config, PIN_PATH, SLICE_LIT("\"true\""));
     config = flag_on("anywhere") ? json_set(config, "placement", SLICE_EMPTY) : config;
     config = flag_on("read-only") ? json_set(config, READ_ONLY_PATH, SLICE_LIT("\"true\"")) : config;
@@ -212,7 +212,7 @@ static bool recovery_has_begun(struct choice c, const char *name)
 static bool await_checkpoint_loaded(struct choice c, const char *name, bool may_repeat)
 {
     for (int64_t began = cli_now();; cli_sleep(NS_PER_SECOND / 10)) {
-        slice info = tier_info_of(name), tier = json_get(info, "state.midge_tier"),
+        slice info = tier_stream_info(name), tier = json_get(info, "state.midge_tier"),
               problem = json_get_text(tier, "problem");
         if (slice_eq_str(json_get_text(tier, "prefix"), c.stream->prefix))
             return true;
@@ -380,7 +380,7 @@ void tier_run_recover(void)
             tier_send_command(name, SKIP_PATH, (int64_t)m->segments[i]->oldest, tier_has_skipped, WAIT);
     }
     size_t consumer_count = consumers_create(name, consumers, (int64_t)m->uploaded);
-    slice info = tier_info_of(name);
+    slice info = tier_stream_info(name);
     tier_end_recovery(name, c.checkpoint->c.config);
     replaced_drop();
     output_line(

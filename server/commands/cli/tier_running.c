@@ -1,4 +1,4 @@
-/* The commands for a running stream, which travel in its metadata: `take-over`, `reclaim` and `skip`. */
+/* The commands that reach a running stream through its metadata: `take-over`, `reclaim` and `skip`. */
 #include "server/commands/cli/tier_private.h"
 
 #include "base/array.h"
@@ -10,7 +10,7 @@
 
 #include <unistd.h>
 
-slice tier_info_of(const char *name)
+slice tier_stream_info(const char *name)
 {
     return api_check(api_try_through_outage(cli_format("STREAM.INFO.%s", name), SLICE_EMPTY),
                      cli_format("stream %s", name));
@@ -18,7 +18,7 @@ slice tier_info_of(const char *name)
 
 static slice tier_of(const char *name)
 {
-    return json_get(tier_info_of(name), "state.midge_tier");
+    return json_get(tier_stream_info(name), "state.midge_tier");
 }
 
 static slice running_tier(const char *name)
@@ -34,7 +34,7 @@ static void update(const char *name, slice config)
     api_call(cli_format("stream %s", name), cli_format("STREAM.UPDATE.%s", name), config);
 }
 
-slice tier_without_commands(slice config)
+slice tier_config_without_commands(slice config)
 {
     static const char *const paths[] = {RECOVER_PATH, READ_ONLY_PATH, TAKE_OVER_PATH, RECLAIM_PATH,
                                         SKIP_PATH};
@@ -50,7 +50,7 @@ static slice metadata_of(slice config, const char *key)
 
 void tier_end_recovery(const char *name, slice former)
 {
-    slice config = tier_without_commands(json_get(tier_info_of(name), "config"));
+    slice config = tier_config_without_commands(json_get(tier_stream_info(name), "config"));
     update(name, json_set(config, PIN_PATH, SLICE_LIT("\"false\"")));
     update(name, json_set(json_set(config, PIN_PATH, metadata_of(former, JS_PIN_KEY)), "sealed",
                           json_get(former, "sealed")));
@@ -61,14 +61,14 @@ void tier_send_command(const char *name, const char *path, int64_t number,
 {
     bool done;
     slice value = cli_format("\"%lld\"", (long long)number), problem = SLICE_EMPTY;
-    update(name, json_set(json_get(tier_info_of(name), "config"), path, value));
+    update(name, json_set(json_get(tier_stream_info(name), "config"), path, value));
     for (int64_t began = cli_now();
          !(done = is_done(name, number)) && cli_now() - began < (problem.len > 0 ? WAIT / 4 : timeout);) {
         cli_sleep(NS_PER_SECOND / 20 + (cli_now() - began) / 20);
         problem = json_get_text(tier_of(name), "problem");
         began = slice_eq_str(problem, TIER_INSPECTING_TEXT) ? cli_now() : began;
     }
-    update(name, json_set(json_get(tier_info_of(name), "config"), path, SLICE_EMPTY));
+    update(name, json_set(json_get(tier_stream_info(name), "config"), path, SLICE_EMPTY));
     if (!done)
         cli_fail(CLI_FAILED, "stream %s %.*s", name,
                  CLI_S(problem.len > 0 ? problem : SLICE_LIT("has not done that; see its leader's log")));
@@ -98,7 +98,7 @@ void tier_run_take_over(void)
     slice tier = running_tier(name);
     question_confirm(
         "make stream %s the only owner of its objects, and give up what any other copy has added", name);
-    slice config = json_get(tier_info_of(name), "config");
+    slice config = json_get(tier_stream_info(name), "config");
     if (metadata_of(config, TIER_RECOVER_KEY).len > 0) /* `recover` was interrupted. */
         tier_end_recovery(name, config);
     tier_send_command(name, TAKE_OVER_PATH, json_get_int(tier, "recoveries") + 1, has_taken_over, WAIT);

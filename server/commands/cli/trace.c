@@ -37,16 +37,16 @@ struct trace {
     bool has_inbox;           /* The user may receive replies. */
     struct json_list servers; /* the trace of each server, as it has sent it */
     size_t expected;          /* the number of servers that have got the message */
-    /* What the events say: */
+    /* The next fields summarize the trace's events. */
     slice mapped;  /* the subject after the mappings of the first server */
     slice refusal; /* why the first server has refused the message */
     slice rule;
     bool is_anonymous, has_import, is_dropped, is_for_server, has_denied_receiver;
     bool has_hidden_account;  /* The trace ends at an import without allow_trace. */
-    size_t omitted;           /* bytes of the body that have made room for the headers of the trace */
+    size_t omitted;           /* the bytes that were cut from the body to make room for the trace's headers */
     size_t sent;              /* the size of the traced message */
-    size_t takers, uncertain; /* the receivers that take the message, and those that may */
-    struct json_list stored;  /* the events of streams */
+    size_t takers, uncertain; /* the number of receivers that take the message, and of those that may */
+    struct json_list stored;  /* the trace events that streams have added */
     slice stream_refusal;
 };
 
@@ -78,8 +78,8 @@ static void read_event(struct trace *t, slice e, bool is_first_server)
         t->mapped = json_get_text(e, "to");
         t->is_dropped = t->mapped.len == 0;
     } else if (is_type(e, "si") || is_type(e, "se")) {
-        /* The receivers in a followed account have their own events. Otherwise a stream export shows that a
-         * subscriber matches there, while a service import appears also without a responder. */
+        /* A traced account's receivers have their own events. Otherwise a stream export shows that a
+         * subscriber matches there, while a service import appears even without a responder. */
         const bool is_hidden = !json_get_bool(e, "midge_followed");
         t->has_import = true;
         t->has_hidden_account |= is_hidden;
@@ -232,7 +232,7 @@ static slice describe_streams(const struct trace *t)
 }
 
 /* A Go server counts the headers of the trace against max_msg_size. */
-static bool may_blame_trace_headers(slice e)
+static bool may_exceed_only_by_trace_headers(slice e)
 {
     return !json_get_bool(e, "midge_checked") &&
            slice_eq_str(json_get_text(e, "error"), "maximum payload exceeded");
@@ -250,18 +250,19 @@ static slice find_stream(const struct trace *t, slice streams, slice name)
 
 /* Counts the streams that take the message or may, and finds a refusal. An anonymous trace does not ask a
  * stream, and a Go server does not check its room. So only the stream's info can settle those. */
-static void judge_streams(struct trace *t, slice streams, bool was_delivered)
+static void count_accepting_streams(struct trace *t, slice streams, bool was_delivered)
 {
     for (struct json_walk w = json_walk_of(json_list_end(&t->stored)); json_next(&w);) {
         const slice e = w.value, info = find_stream(t, streams, json_get_text(e, "stream"));
         const slice name = info.len > 0 ? json_get_text(info, "name") : json_get_text(e, "stream");
         const bool is_exact = was_delivered || (json_get_bool(e, "midge_checked") && t->omitted == 0);
-        slice why = may_blame_trace_headers(e) && !was_delivered ? SLICE_EMPTY : json_get_text(e, "error");
+        slice why =
+            may_exceed_only_by_trace_headers(e) && !was_delivered ? SLICE_EMPTY : json_get_text(e, "error");
         if (why.len == 0 && !is_exact)
             why = json_get_text(info, "refusal");
         if (why.len > 0)
             t->stream_refusal = cli_format("stream %.*s refuses the message: %.*s", CLI_S(name), CLI_S(why));
-        else if (!is_exact && (may_blame_trace_headers(e) || !json_get_bool(info, "has_room")))
+        else if (!is_exact && (may_exceed_only_by_trace_headers(e) || !json_get_bool(info, "has_room")))
             t->uncertain++;
         else
             t->takers += !json_get_bool(e, "nointerest");
@@ -336,7 +337,7 @@ static void print_event(slice e, slice *subject, size_t *subscribers)
                 CLI_S(slice_eq(json_get_text(e, "subject"), *subject) ? SLICE_EMPTY
                                                                       : part(" as ", e, "subject")),
                 json_get_bool(e, "nointerest") ? ". It drops the message, which no consumer needs" : "",
-                CLI_S(may_blame_trace_headers(e)
+                CLI_S(may_exceed_only_by_trace_headers(e)
                           ? SLICE_LIT(". With the headers of the trace, the message exceeds its max_msg_size")
                           : part(". It refuses the message: ", e, "error"))));
     } else if (is_type(e, "midge_server")) {
@@ -402,7 +403,7 @@ static enum outcome outcome_of(const struct trace *t)
     return t->takers > 0 ? TAKEN : t->uncertain > 0 ? UNKNOWN : NOT_TAKEN;
 }
 
-static slice notes_on(const struct trace *t, slice publish, bool was_delivered)
+static slice trace_notes(const struct trace *t, slice publish, bool was_delivered)
 {
     const enum outcome outcome = outcome_of(t);
     const slice allowed = json_get_list(publish, "allow");
@@ -451,7 +452,7 @@ static slice notes_on(const struct trace *t, slice publish, bool was_delivered)
     return json_list_end(&all);
 }
 
-static bool goes_on(const struct trace *t)
+static bool passes_first_server(const struct trace *t)
 {
     return t->has_inbox && t->refusal.len == 0 && !t->is_dropped;
 }
@@ -463,7 +464,7 @@ static slice make_report(const struct trace *t, slice user, slice streams, bool 
      */
     const size_t typos =
         outcome_of(t) == NOT_TAKEN && !t->has_import ? TYPOS_CLOSE + t->mapped.len / 2 : TYPOS_CLOSE;
-    const slice nearest = goes_on(t) && !t->is_for_server && !has_matching_consumer(streams)
+    const slice nearest = passes_first_server(t) && !t->is_for_server && !has_matching_consumer(streams)
                               ? trace_find_nearest(t->mapped, streams, typos)
                               : SLICE_LIT("[]");
     slice r = json_set(json_set(SLICE_LIT("{}"), "subject", json_of_text(t->subject)), "user",
@@ -474,7 +475,7 @@ static slice make_report(const struct trace *t, slice user, slice streams, bool 
     r = json_set(r, "outcome", json_of_text(slice_str(outcomes[outcome_of(t)])));
     r = json_set(json_set(r, "servers", json_list_end(&t->servers)), "streams", streams);
     return json_set(json_set(r, "nearest", nearest), "notes",
-                    notes_on(t, json_get(user, "data.permissions.publish"), was_delivered));
+                    trace_notes(t, json_get(user, "data.permissions.publish"), was_delivered));
 }
 
 /* Returns whether a delivery with the headers of a trace would arrive like one without, and be reported. */
@@ -482,7 +483,7 @@ static bool can_trace_delivery(const struct trace *t)
 {
     enum { LONGER_BY = 2 }; /* The second trace has "false" for "true", and perhaps a longer inbox. */
     for (struct json_walk w = json_walk_of(json_list_end(&t->stored)); json_next(&w);) {
-        if (may_blame_trace_headers(w.value))
+        if (may_exceed_only_by_trace_headers(w.value))
             return false;
     }
     return !t->is_anonymous && !t->is_for_server && t->sent + LONGER_BY <= (size_t)connection_max_payload();
@@ -508,8 +509,8 @@ void run_trace(void)
                  connection_inbox_prefix());
     }
     const bool delivers = flag_on("deliver") && t.refusal.len == 0;
-    /* The streams are described as the message finds them. */
-    const slice streams = goes_on(&t) ? describe_streams(&t) : SLICE_LIT("[]");
+    /* The streams are described before the delivery, as the message finds them. */
+    const slice streams = passes_first_server(&t) ? describe_streams(&t) : SLICE_LIT("[]");
     const bool traces_delivery = delivers && can_trace_delivery(&t);
     if (traces_delivery && !send_traced(&t, true))
         cli_fail(CLI_FAILED, "the server has refused the second trace");
@@ -517,7 +518,7 @@ void run_trace(void)
         connection_publish(t.subject, SLICE_EMPTY, given_headers(), t.body);
         connection_flush();
     }
-    judge_streams(&t, streams, traces_delivery);
+    count_accepting_streams(&t, streams, traces_delivery);
     if (t.rule.len == 0)
         look_up_rule(&t, publish);
     const slice report = make_report(&t, user, streams, delivers);

@@ -8,7 +8,7 @@
 
 enum { NEAREST = 3, STREAMS_ASKED_MAX = 100 };
 #define FIRST_REPLY_WAIT (2 * NS_PER_SECOND)
-#define NEXT_REPLY_WAIT  (NS_PER_SECOND / 4) /* The number of servers is unknown. */
+#define NEXT_REPLY_WAIT  (NS_PER_SECOND / 4) /* The number of servers that reply is unknown. */
 
 struct search {
     slice subject;
@@ -19,8 +19,8 @@ struct search {
     } best[NEAREST];
 };
 
-/* Returns the subject of the pattern that is most like `subject`: its wildcards take that one's tokens. */
-static slice instantiate(slice pattern, slice subject)
+/* Returns the pattern with each wildcard replaced by the tokens of `subject` at that place. */
+static slice fill_wildcards(slice pattern, slice subject)
 {
     struct codec_out out = cli_buffer();
     for (slice token; codec_subject_token(&pattern, &token);) {
@@ -49,7 +49,7 @@ static size_t count_literal_bytes(slice pattern)
  * is. */
 static size_t distance_to(slice pattern, slice subject)
 {
-    const slice like = instantiate(pattern, subject);
+    const slice like = fill_wildcards(pattern, subject);
     const slice shorter = like.len < subject.len ? like : subject,
                 longer = like.len < subject.len ? subject : like;
     const size_t typos = spelling_distance(like, subject);
@@ -83,19 +83,19 @@ static void offer(struct search *s, slice pattern, const char *kind, slice name)
     s->best[at] = (struct candidate){pattern, cli_format("%s %.*s", kind, CLI_S(name)), distance};
 }
 
-static void offer_all(struct search *s, slice patterns, const char *kind, slice name)
+static void consider_patterns(struct search *s, slice patterns, const char *kind, slice name)
 {
     for (struct json_walk w = json_walk_of(patterns); json_next(&w);)
         offer(s, json_get_text(w.value, ""), kind, name);
 }
 
-static void offer_stream(struct search *s, slice info)
+static void consider_stream(struct search *s, slice info)
 {
-    offer_all(s, json_get(info, "config.subjects"), "stream", json_get_text(info, "config.name"));
+    consider_patterns(s, json_get(info, "config.subjects"), "stream", json_get_text(info, "config.name"));
 }
 
 /* A user with grants may not list the streams, but may get the info of some. */
-static void offer_granted_streams(struct search *s)
+static void consider_granted_streams(struct search *s)
 {
     const slice user = api_optional(SLICE_LIT("$SYS.REQ.USER.INFO"), SLICE_EMPTY);
     size_t asked = 0;
@@ -104,28 +104,28 @@ static void offer_granted_streams(struct search *s)
         const slice entry = json_get_text(w.value, "");
         if (slice_starts(entry, SLICE_LIT("$JS.API.STREAM.INFO.")) && !codec_subject_has_wildcard(entry) &&
             asked++ < STREAMS_ASKED_MAX)
-            offer_stream(s, api_optional(api_subject(slice_from(entry, strlen("$JS.API."))), SLICE_EMPTY));
+            consider_stream(s, api_optional(api_subject(slice_from(entry, strlen("$JS.API."))), SLICE_EMPTY));
     }
 }
 
-static void offer_streams(struct search *s)
+static void consider_streams(struct search *s)
 {
     for (int64_t offset = 0, total = 1; offset < total;) {
         const slice page = api_optional(api_subject(SLICE_LIT("STREAM.LIST")),
                                         cli_format("{\"offset\":%lld}", (long long)offset));
         if (page.len == 0 && offset == 0)
-            offer_granted_streams(s);
+            consider_granted_streams(s);
         if (json_get_int(page, "limit") <= 0)
             return;
         for (struct json_walk w = json_walk_of(json_get(page, "streams")); json_next(&w);)
-            offer_stream(s, w.value);
+            consider_stream(s, w.value);
         total = json_get_int(page, "total");
         offset = api_sum(offset, json_get_int(page, "limit"));
     }
 }
 
 /* The servers list only the connections of the user's account. */
-static void offer_subscribers(struct search *s)
+static void consider_subscribers(struct search *s)
 {
     const slice inbox = connection_inbox();
     struct nats_message m;
@@ -137,7 +137,7 @@ static void offer_subscribers(struct search *s)
         for (struct json_walk w = json_walk_of(json_get(m.payload, "data.connections")); json_next(&w);) {
             const slice mqtt = json_get_text(w.value, "mqtt_client"),
                         name = mqtt.len > 0 ? mqtt : json_get_text(w.value, "name");
-            offer_all(
+            consider_patterns(
                 s, json_get(w.value, "subscriptions_list"), mqtt.len > 0 ? "MQTT subscriber" : "subscriber",
                 name.len > 0 ? name
                              : cli_format("with connection %lld", (long long)json_get_int(w.value, "cid")));
@@ -152,10 +152,10 @@ slice trace_find_nearest(slice subject, slice streams, size_t most)
     struct json_list all = json_list_new();
     for (struct json_walk stream = json_walk_of(streams); json_next(&stream);) {
         for (struct json_walk w = json_walk_of(json_get(stream.value, "consumers")); json_next(&w);)
-            offer_all(&s, json_get(w.value, "filters"), "consumer", json_get_text(w.value, "name"));
+            consider_patterns(&s, json_get(w.value, "filters"), "consumer", json_get_text(w.value, "name"));
     }
-    offer_streams(&s);
-    offer_subscribers(&s);
+    consider_streams(&s);
+    consider_subscribers(&s);
     for (size_t i = 0; i < s.count; i++)
         json_list_add(&all, cli_format("{\"subject\":%.*s,\"taken_by\":%.*s}",
                                        CLI_S(json_of_text(s.best[i].pattern)),

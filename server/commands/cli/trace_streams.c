@@ -96,7 +96,7 @@ static slice describe_consumer(slice info, slice stream, bool is_match, bool is_
                          CLI_S(subjects_filters_of(json_get(info, "config"))), is_match ? "true" : "false");
     if (!is_match)
         return c;
-    slice warnings = pending_obstacles(info);
+    slice warnings = pending_describe_blockers(info);
     if (json_get_int(info, "config.opt_start_seq") - 1 > json_get_int(stream, "state.last_seq"))
         warnings = json_push(warnings,
                              json_of_text(cli_format("it starts only at sequence %lld",

@@ -21,8 +21,8 @@
 #include <unistd.h>
 
 enum {
-    EXIT_GIVE_UP = 65,       /* EX_DATAERR of sysexits.h */
-    VARIABLE_MAX = 64 << 10, /* bytes; the kernel refuses a variable of twice that size */
+    EXIT_GIVE_UP = 65, /* With this exit code (EX_DATAERR of sysexits.h) the program gives the job up. */
+    VARIABLE_MAX = 64 << 10, /* bytes of an environment variable; the kernel refuses twice that size */
     ACK_ATTEMPTS = 5,
     TAIL_MAX = 400, /* bytes of the program's error output that fit into a dead letter's detail */
 };
@@ -56,13 +56,13 @@ static struct {
 } errors;
 
 /* Copies what the pipe holds to this command's error output, and returns whether it held anything. */
-static bool pass_errors_on(void)
+static bool copy_program_stderr(void)
 {
     char chunk[64 << 10];
     const ssize_t got = read(errors.pipe[0], chunk, sizeof chunk);
     if (got <= 0)
         return false;
-    (void)fwrite(chunk, 1, (size_t)got, stderr); /* A job does not fail because nobody reads its log. */
+    (void)fwrite(chunk, 1, (size_t)got, stderr); /* A closed stderr must not fail the job. */
     const size_t added = (size_t)got < TAIL_MAX ? (size_t)got : TAIL_MAX;
     const size_t kept = errors.len < TAIL_MAX - added ? errors.len : TAIL_MAX - added;
     memmove(errors.tail, errors.tail + errors.len - kept, kept);
@@ -166,7 +166,7 @@ static int await_program(const struct nats_message *m, int64_t ack_wait)
     for (int64_t pause = POLL_MIN, reported = began;; pause = 2 * pause < POLL_MAX ? 2 * pause : POLL_MAX) {
         const pid_t ended = waitpid(running, &status, WNOHANG);
         path_check(ended >= 0, "wait for", operand(2));
-        const bool has_written = pass_errors_on(); /* One read empties the pipe. */
+        const bool has_written = copy_program_stderr(); /* One read empties the pipe. */
         if (ended > 0)
             break;
         pause = has_written ? POLL_MIN : pause;
@@ -223,14 +223,14 @@ static void send_result(const struct nats_message *m, const struct codec_ack_rep
     }
 }
 
-/* A signal takes effect after the job, so that stopping a worker fails none. */
+/* A signal takes effect after the job, so that stopping a worker fails no job. */
 static void run_job(const struct nats_message *m, slice config)
 {
     struct codec_ack_reply place = {.delivered = 0};
     codec_ack_reply_read(m->reply, &place);
     const int64_t planned = plain_backoff(config, place.delivered);
     puller_undo_with(kill_program);
-    pass_errors_on();
+    copy_program_stderr();
     errors.len = 0;
     const int error = start_program(m, &place);
     if (error != 0) {

@@ -6,7 +6,6 @@
 
 struct frames;
 
-/* A reader of the frames of one connection. */
 struct frames *frames_new(struct rules *rules);
 
 /* Takes the payload of a frame: without its mask, inflated when it was deflated, as part of its direction's

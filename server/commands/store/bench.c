@@ -18,7 +18,7 @@ static void fill(void *, void *buf, size_t len)
     entropy_fill(buf, len);
 }
 
-struct run {
+struct bench {
     struct tool *tool;
     struct store_host host;
     struct store *store;
@@ -26,7 +26,7 @@ struct run {
     char dir[DISK_PATH_MAX];
 };
 
-static void report(struct run *r, const char *what, uint64_t count, double took)
+static void report(struct bench *r, const char *what, uint64_t count, double took)
 {
     double rate = (double)count / took, mb = rate * (double)r->tool->size / 1e6;
     if (r->tool->format == TOOL_TEXT) {
@@ -38,7 +38,7 @@ static void report(struct run *r, const char *what, uint64_t count, double took)
     }
 }
 
-static enum store_rc append(struct run *r, uint64_t i)
+static enum store_rc append(struct bench *r, uint64_t i)
 {
     char subject[64];
     uint64_t seq;
@@ -50,7 +50,7 @@ static enum store_rc append(struct run *r, uint64_t i)
 }
 
 /* `group` appends, then a sync that makes them durable; 0: no sync at all. */
-static enum store_rc appends(struct run *r, const char *what, uint64_t count, uint64_t group)
+static enum store_rc appends(struct bench *r, const char *what, uint64_t count, uint64_t group)
 {
     struct progress p;
     enum store_rc rc = STORE_OK;
@@ -71,7 +71,7 @@ static enum store_rc appends(struct run *r, const char *what, uint64_t count, ui
     return rc;
 }
 
-static enum store_rc read_all(struct run *r)
+static enum store_rc read_all(struct bench *r)
 {
     struct store_msg batch[256];
     uint64_t at = 0, count = 0;
@@ -83,7 +83,7 @@ static enum store_rc read_all(struct run *r)
     return STORE_OK;
 }
 
-static enum store_rc open_store(struct run *r)
+static enum store_rc open_store(struct bench *r)
 {
     struct file_store_options o = {.host = &r->host,
                                    .dir = r->dir,
@@ -95,7 +95,7 @@ static enum store_rc open_store(struct run *r)
     return file_store_open(&o, &r->store);
 }
 
-static enum store_rc reopen(struct run *r)
+static enum store_rc reopen(struct bench *r)
 {
     struct store_state st;
     store_state(r->store, &st);
@@ -108,7 +108,7 @@ static enum store_rc reopen(struct run *r)
     return rc;
 }
 
-static enum store_rc all_of_it(struct run *r)
+static enum store_rc all_of_it(struct bench *r)
 {
     struct tool *t = r->tool;
     uint64_t synced = t->count / 100 > 0 ? t->count / 100 : 1;
@@ -140,7 +140,7 @@ int tool_bench(struct tool *t)
 {
     char top[DISK_PATH_MAX];
     struct storage *storage;
-    struct run r = {.tool = t, .body = calloc(1, (size_t)t->size + 1)};
+    struct bench r = {.tool = t, .body = calloc(1, (size_t)t->size + 1)};
     int n = snprintf(top, sizeof top, "%s/midge-bench-XXXXXX", t->tree.dir);
     if (r.body == NULL || n >= (int)sizeof top || mkdtemp(top) == NULL || !files_path(r.dir, top, "bench")) {
         fprintf(stderr, "midge-store: %s: cannot create a directory there\n", t->tree.dir);
@@ -159,7 +159,7 @@ int tool_bench(struct tool *t)
         storage_close(storage);
         store_cache_free(r.host.cache);
     }
-    (void)files_remove_tree(so.disk, top); /* What stays is unused, and only takes room. */
+    (void)files_remove_tree(so.disk, top); /* Leftover files only take room. */
     free(r.body);
     free(t->buffer.ptr);
     if (rc != STORE_OK)

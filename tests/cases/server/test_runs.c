@@ -570,4 +570,4 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_pedantic_client_gets_an_error_for_each_invalid_subject),
     UNIT_TEST(a_weighted_mapping_decides_for_each_message),
 };
-UNIT_MAIN("runs of messages", tests)
+UNIT_MAIN("trains of messages", tests)

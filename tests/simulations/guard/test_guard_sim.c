@@ -62,11 +62,11 @@ struct message *__wrap_stamp_from_leaf(const struct share *s, struct message *m,
     return bug == LEAF_NODES_KEEP_THE_STAMP ? m : stamped;
 }
 
-WRAP(stamp_imported);
-struct message *__wrap_stamp_imported(const struct share *s, struct message *m, const struct share *from,
-                                      slice before, struct stamped *room)
+WRAP(stamp_on_import);
+struct message *__wrap_stamp_on_import(const struct share *s, struct message *m, const struct share *from,
+                                       slice before, struct stamped *room)
 {
-    struct message *stamped = __real_stamp_imported(s, m, from, before, room);
+    struct message *stamped = __real_stamp_on_import(s, m, from, before, room);
     return bug == IMPORTS_KEEP_THE_STAMP ? m : stamped;
 }
 
@@ -173,11 +173,11 @@ bool __wrap_stream_effects(const struct stream_config *c, effect_fn fn, void *ct
     return __real_stream_effects(c, pass_on_unless_forgotten, &(struct listener){fn, ctx});
 }
 
-WRAP(get_reply_judge);
-enum get_reply __wrap_get_reply_judge(const struct permissions *p, const struct message *m, slice queue,
+WRAP(get_reply_check);
+enum get_reply __wrap_get_reply_check(const struct permissions *p, const struct message *m, slice queue,
                                       struct codec_out *subject)
 {
-    return bug == GETS_IGNORE_DENY_ENTRIES ? GET_REPLY_ALLOWED : __real_get_reply_judge(p, m, queue, subject);
+    return bug == GETS_IGNORE_DENY_ENTRIES ? GET_REPLY_ALLOWED : __real_get_reply_check(p, m, queue, subject);
 }
 
 WRAP(js_screen_allows_restore);
@@ -195,11 +195,11 @@ void __wrap_receivers_announce_denials(struct delivery *d)
         __real_receivers_announce_denials(d);
 }
 
-WRAP(receivers_on_denies);
-void __wrap_receivers_on_denies(struct delivery *d, struct delivery_peer *p)
+WRAP(receivers_on_deny_notice);
+void __wrap_receivers_on_deny_notice(struct delivery *d, struct delivery_peer *p)
 {
     if (bug != PEERS_ARE_NOT_ASKED)
-        __real_receivers_on_denies(d, p);
+        __real_receivers_on_deny_notice(d, p);
 }
 
 WRAP(receivers_would_withhold);

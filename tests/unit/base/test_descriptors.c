@@ -311,7 +311,7 @@ static void begin_sharing(void)
     begin(SHARING_BUDGET);
     descriptors_sync_with(disk, count_wake, NULL);
     shared_sync_with(disk, sim_file_system_open);
-    shared_sync_in(disk, "/d");
+    shared_sync_set_directory(disk, "/d");
 }
 
 static void many_kept_descriptors_share_one_sync(void)

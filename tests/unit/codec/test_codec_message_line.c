@@ -91,8 +91,8 @@ static void test_runs_agree(void)
             memset(bytes, at % 2 ? '!' : 0xff, sizeof(bytes));
             bytes[at] = (uint8_t)value;
             for (const uint8_t *end = bytes + 1; end <= bytes + sizeof(bytes); end++) {
-                const uint8_t *last = codec_line_run(bytes, end);
-                agree = agree && last == codec_line_run_portable(bytes, end) && last < end &&
+                const uint8_t *last = codec_line_scan(bytes, end);
+                agree = agree && last == codec_line_scan_portable(bytes, end) && last < end &&
                         (value > ' ' || last < bytes + at);
             }
             CU_ASSERT_FATAL(agree);

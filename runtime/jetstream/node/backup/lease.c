@@ -12,7 +12,7 @@ struct js_lease {
     struct sub *renewals;
     struct net_timer lapse;
     uint64_t token;  /* from stream_lease_take */
-    uint64_t losses; /* stream_losses when the lease began */
+    uint64_t losses; /* the result of stream_losses when the lease began */
     bool is_used;
     char id[JS_LEASE_ID_MAX + 1];
 };
@@ -52,7 +52,7 @@ static struct js_lease *find(const struct hosted_stream *h, slice id)
     return l;
 }
 
-/* After a rollback, the recorded states may refer to other messages. */
+/* Returns whether the lease is valid. After a rollback, its recorded states may refer to other messages. */
 static bool holds(const struct js_lease *l)
 {
     return l != NULL && stream_lease_holds(l->stream->engine, l->token) &&
@@ -92,7 +92,7 @@ bool js_lease_take(struct hosted_stream *h, slice id, struct js_saved_consumer *
 bool js_lease_use(struct hosted_stream *h, slice id, struct js_saved_consumer **consumers)
 {
     struct js_lease *l = find(h, id);
-    if (l != NULL && l->is_used) { /* This second backup gets the present states. */
+    if (l != NULL && l->is_used) { /* A lease's second backup gets the present states. */
         end(l);
         return false;
     }

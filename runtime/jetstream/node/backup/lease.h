@@ -24,11 +24,10 @@ enum { LEASES_MAX = 8 };
 /* Takes a lease, and ownership of `consumers`. Returns false with the failure. */
 bool js_lease_take(struct hosted_stream *, slice id, struct js_saved_consumer *consumers,
                    struct js_failure *);
-/* If the lease holds, frees *consumers, moves the recorded ones there, and returns true. That works once. */
+/* If the lease is valid and unused, replaces *consumers by its recorded states, and returns true. */
 bool js_lease_use(struct hosted_stream *, slice id, struct js_saved_consumer **consumers);
 /* Ends the lease. Returns false with the failure unless a backup has used it, and it has held until now. */
 bool js_lease_release(struct hosted_stream *, slice id, struct js_failure *);
-/* Ends all leases of a stream that is closing. */
 void js_leases_end(struct hosted_stream *);
 
 #endif

@@ -213,7 +213,7 @@ static bool cannot_describe(struct js_clustered *c, slice account, slice stream)
 
 /* Returns whether the others may have elected a new meta leader, because a quorum is offline or has been
  * silent for nearly an election timeout. */
-static bool may_be_deposed(const struct js_clustered *c)
+static bool may_have_lost_leadership(const struct js_clustered *c)
 {
     const struct raft_group *meta = js_cluster_meta(c->node->cluster);
     const struct raft *raft = raft_node_raft(raft_group_node(meta));
@@ -241,7 +241,7 @@ enum js_disposition js_clustered_responder(void *node, enum js_request_scope ask
         return JS_REFUSE;
     }
     if (scene.leader && (asked == JS_SCOPE_STREAM || asked == JS_SCOPE_STREAM_INFO) &&
-        js_clustered_find_abandoned(c, account, stream) != NULL)
+        js_clustered_find_stream_on_removed(c, account, stream) != NULL)
         return JS_HANDLE_HERE;
     enum js_disposition d = api_responder(&scene, asked, account, stream, consumer, why);
     if (d == JS_HANDLE_HERE && asked == JS_SCOPE_STREAM_INFO && cannot_describe(c, account, stream)) {
@@ -262,7 +262,7 @@ enum js_disposition js_clustered_responder(void *node, enum js_request_scope ask
     /* A list, or the reply that a name is unknown, could miss what another leader has created. */
     if (d == JS_HANDLE_HERE && scene.leader && c->api->is_read && asked != JS_SCOPE_SYSTEM &&
         (asked == JS_SCOPE_META || !has_asset(scene.table, &name)) &&
-        atomic_load(&c->node->stale_reads) != JS_STALE_ALL && may_be_deposed(c)) {
+        atomic_load(&c->node->stale_reads) != JS_STALE_ALL && may_have_lost_leadership(c)) {
         js_fail(why, JS_ERR_CLUSTER_NOT_AVAIL);
         return JS_REFUSE_LATER;
     }
@@ -332,7 +332,7 @@ bool js_clustered_postpone(void *node, slice reply, const struct js_failure *f)
     return true;
 }
 
-/* A refusal that says "not found". A successor of this meta leader may have created the name. */
+/* A "not found" that waits until the meta leader is confirmed, because a successor may know the name. */
 struct unknown_name {
     struct held_request held; /* Must be the first member. */
     struct leader_waiter waiter;
@@ -340,7 +340,7 @@ struct unknown_name {
     enum js_error error;
 };
 
-/* The request is not served again, because it must not take effect after later ones. */
+/* Sends the delayed refusal. The request is not served again, lest it take effect after later ones. */
 static void refuse_unknown_name(struct leader_waiter *w, enum leader_verdict verdict)
 {
     struct unknown_name *u = CONTAINER_OF(w, struct unknown_name, waiter);
@@ -369,7 +369,7 @@ static void await_confirmation(struct js_clustered *c, const struct internal_msg
     leader_check_wait(meta, &u->waiter);
 }
 
-/* A client may have just made room, by a delete or purge that the other servers have not reported yet. */
+/* Delays a request that lacks storage until the next usage reports, which may show a delete or purge. */
 static void await_room(struct js_clustered *c, const struct internal_msg *m)
 {
     const bool is_first = c->api->for_room.queue.first == NULL;

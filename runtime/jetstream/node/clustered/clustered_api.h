@@ -34,7 +34,7 @@ struct clustered_api {
     /* The requests that wait until this server's role in the meta group is decided. */
     struct leader_wait for_lead;
     struct leader_wait for_commit; /* Info requests for unknown assets, which the next commit may create. */
-    struct leader_wait for_room;   /* Changes that were refused provisionally, and wait for newer reports. */
+    struct leader_wait for_room;   /* Requests that lack storage, and wait for newer usage reports. */
     /* The refusals of unknown names that wait until a quorum has confirmed this meta leader. */
     struct group_member meta;
     struct held_budget unconfirmed;
@@ -76,9 +76,9 @@ void js_clustered_send(struct js_clustered *, slice subject, struct codec_out *b
  * `disposition` callback of struct js_api_sink. */
 enum js_disposition js_clustered_responder(void *node, enum js_request_scope, slice account, slice stream,
                                            slice consumer, struct js_failure *);
-/* Returns whether the request that is being served will be served again after newer reports of the servers.
- * That ends two seconds after its arrival. It also holds back that a name is unknown, until a quorum has
- * confirmed the meta leader. It is the `postpone` callback of struct js_api_sink. */
+/* Returns whether the refusal of the current request is delayed. A request that lacks storage is served again
+ * after newer usage reports, for up to two seconds. A "not found" waits until a quorum has confirmed the meta
+ * leader. This is the `postpone` callback of struct js_api_sink. */
 bool js_clustered_postpone(void *node, slice reply, const struct js_failure *);
 /* Returns this server's role for a stream, or for its consumer if that is not NULL. Every replica of a
  * consumer returns API_LEADS, because only the stream's loop knows the consumer's leader. */

@@ -19,9 +19,9 @@
     "or "                                                                                                    \
     "let it begin again, empty, with `midge cluster begin-again`"
 
-/* Returns the stream if it is abandoned and this server is the meta leader, and otherwise NULL. */
-const struct asset_stream *js_clustered_find_abandoned(const struct js_clustered *, slice account,
-                                                       slice stream);
+/* Returns the stream if all its copies are on removed servers and this is the meta leader, or else NULL. */
+const struct asset_stream *js_clustered_find_stream_on_removed(const struct js_clustered *, slice account,
+                                                               slice stream);
 /* Runs the stream and its consumers on this volume. Returns false with the failure, and without a change, if
  * the stream does not wait for a volume here. */
 bool js_clustered_begin_again(struct js_clustered *, slice account, slice stream, struct js_failure *);

@@ -252,7 +252,7 @@ static void run_or_query(struct js_clustered *c, struct js_task *t)
     struct js_task_extras with = {.restore = NULL};
     struct js_failure why = {0};
     if (t->consumer.len == 0 && !slice_eq_str(t->subject, "$JS.API.STREAM.LIST") &&
-        js_clustered_find_abandoned(c, t->account, t->stream) != NULL) {
+        js_clustered_find_stream_on_removed(c, t->account, t->stream) != NULL) {
         js_fail_text(&why, JS_ERR_STREAM_OFFLINE_REASON, "%s", JS_ABANDONED_TEXT);
         complete_task(c, t, &(struct js_task_result){.failure = &why});
         return;

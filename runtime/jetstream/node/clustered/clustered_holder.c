@@ -229,7 +229,7 @@ void js_holder_note(struct js_clustered *c, const struct meta_change *m)
         js_node_arm(c->node, &c->holder->timer, SOON, js_holder_report, c);
 }
 
-static bool is_at_risk(const struct js_clustered *c, const struct asset_stream *s)
+static bool is_only_copy_at_risk(const struct js_clustered *c, const struct asset_stream *s)
 {
     return has_only_copy(c, s->now) && !js_holder_accepts_loss(c, s->now);
 }
@@ -241,12 +241,13 @@ void js_holder_review_outdated(void *clustered)
         c->failed)
         return;
     for (struct meta_walk w = {.table = c->table}; meta_walk_next(&w);) {
-        if (is_at_risk(c, w.stream))
+        if (is_only_copy_at_risk(c, w.stream))
             js_stored_set_mark(c, w.stream->now, MARK_PARTIAL, true);
     }
     js_stored_sync_marks(c);
     for (struct meta_walk w = {.table = c->table}; meta_walk_next(&w);) {
-        if (is_at_risk(c, w.stream) && js_node_hosted(c->node, w.stream->account, w.stream->name) != NULL)
+        if (is_only_copy_at_risk(c, w.stream) &&
+            js_node_hosted(c->node, w.stream->account, w.stream->name) != NULL)
             js_clustered_run_again(c, w.stream);
     }
     if (!stream_marks_at_risk(c->node->stream_marks))

@@ -25,7 +25,7 @@ struct clustered_holder {
 int js_holder_open(struct js_clustered *);
 /* [after the loops have ended] Frees the holder's state. */
 void js_holder_free(struct js_clustered *);
-/* Confirms the loss of the stream's data until the process ends. */
+/* Records an operator's confirmation that the stream's data is lost. It lasts until the process ends. */
 void js_holder_confirm_loss(struct js_clustered *, const struct stream_assignment *);
 /* Returns whether js_holder_confirm_loss or `empty-volume=` has confirmed the loss of the stream's data. */
 bool js_holder_accepts_loss(const struct js_clustered *, const struct stream_assignment *);

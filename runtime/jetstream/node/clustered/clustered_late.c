@@ -179,7 +179,7 @@ static bool enqueue(struct late_origin *o, const struct internal_msg *m, enum ve
     return true;
 }
 
-/* The table of peers bounds the number of origins. */
+/* Returns the record of the server that requests come from. The table of peers bounds their number. */
 static struct late_origin *origin_of(struct js_clustered *c, raft_id id)
 {
     char name[9];

@@ -90,7 +90,7 @@ static bool send_requests(struct js_clustered *c, struct clustered_restored_cons
     if (s == NULL || s->now == NULL || js_time_ns(s->now->created) != b->created)
         return false;
     if (b->consumer.len == 0) {
-        /* The stream may have moved since. */
+        /* The stream may have moved to another Raft group since the restore. */
         if (!slice_eq(s->now->group.name, codec_out_slice(&b->request)))
             return false;
         if (!js_stored_is_current(c))
@@ -314,8 +314,8 @@ static void check_consumer_settings(const struct js_clustered *c, const struct j
     }
 }
 
-/* Has the meta leader remove a stream whose restore has failed in this process, and repeats that until it is
- * gone. */
+/* Asks the meta leader to remove a stream whose restore has failed in this process, and repeats that until it
+ * is gone. */
 static void remove_failed_restore(struct js_account *a, slice stream, int64_t created)
 {
     struct js_clustered *c = a->node->clustered;

@@ -120,7 +120,7 @@ static void stay_offline(struct js_clustered *c, const struct meta_change *m, st
     }
 }
 
-/* Closes a stream that this volume's older assignment has opened. */
+/* Closes a stream that was opened by an outdated assignment on this volume. */
 static void close_outdated(struct js_clustered *c, const struct meta_change *m)
 {
     struct js_goal *g = js_goal_new(JS_WANT_CLOSED, m->stream->config.name, SLICE_EMPTY);
@@ -168,7 +168,7 @@ static bool run_asset(struct js_clustered *c, const struct meta_change *m, bool 
         forget_stream(c, m);
     switch (v.action) {
     case COPY_RUN:
-        /* The replica gets an empty directory, which a later start must not take for the restored one. */
+        /* The replica gets an empty directory, which a start must not mistake for the restored one. */
         if (of_stream && runs && e.is_replicated && copy_lacks_backup(&e)) {
             js_stored_set_mark(c, m->stream, MARK_RECEIVING, true);
             js_stored_sync_marks(c);
@@ -247,8 +247,8 @@ static bool make_room_for_consumer(struct js_clustered *c, const struct meta_cha
     return js_delete_local_consumer(js_account_find(c->node, m->account), surplus, JS_REMOVAL_REQUESTED);
 }
 
-/* Frees the dormant record of a stream that was deleted, or has left this server. */
-static void drop_obsolete_dormant(const struct js_clustered *c, const struct meta_change *m)
+/* Frees the contents (hosted/dormant.h) of a closed stream that was deleted or has left this server. */
+static void drop_obsolete_dormant_stream(const struct js_clustered *c, const struct meta_change *m)
 {
     struct js_account *a = js_account_find(c->node, m->account);
     if (a != NULL && m->consumer == NULL &&
@@ -264,7 +264,7 @@ static bool run_change(struct js_clustered *c, const struct meta_change *m, bool
     if (m->consumer != NULL && js_clustered_restore_intercepts(c, m))
         return true;
     js_stored_note_group(c, m);
-    drop_obsolete_dormant(c, m);
+    drop_obsolete_dormant_stream(c, m);
     /* js_clustered_account runs the assignment when the account has been loaded. */
     if (js_clustered_lacks_account(c, m->account)) {
         if (m->consumer == NULL && m->effect != META_RUN)

@@ -97,7 +97,7 @@ void js_sizes_report(struct js_clustered *c, struct hosted_stream *h)
     publish(c, &report);
 }
 
-/* A replica here is more recent than a report, unless it lags. */
+/* Returns the stream's size. A local replica is more up to date than its leader's report, unless it lags. */
 static uint64_t bytes_of(struct js_clustered *c, const struct js_account *a, slice stream)
 {
     struct hosted_stream *h = names_get(&a->streams, stream);

@@ -42,8 +42,8 @@ bool js_stored_had_log(const struct js_clustered *);
 /* Compares the stored Raft logs with the table. Call it when the table has this server's own meta log, and
  * before its changes are reported. */
 void js_stored_compare_logs(struct js_clustered *);
-/* Returns whether that comparison has found a log that the table does not assign. A power cut can set the
- * table back, so any stream or consumer may have joined that group already. */
+/* Returns whether js_stored_compare_logs has found a log that the table does not assign. A power cut can set
+ * the table back, so any stream or consumer may have joined that group already. */
 bool js_stored_has_unknown_log(const struct js_clustered *);
 /* Returns whether this server is one of the group's peers, or must keep running it until others have the
  * data. */

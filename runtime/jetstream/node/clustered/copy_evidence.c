@@ -93,7 +93,7 @@ static enum copy_backup backup_of(const struct js_clustered *c, const struct str
     if (!s->recovered && !s->predates_start)
         return is_receiver && is_creation ? COPY_BACKUP_EXPECTED : COPY_NO_BACKUP;
     bool is_same_volume = js_stored_had_log(c) && !js_cluster_had_other_volume(c->node->cluster);
-    /* A snapshot of the table can bring a restore that has begun since this process did. */
+    /* A snapshot of the meta group can bring a restore that began after this process started. */
     bool is_due = js_time_ns(s->created) >= w->run.now || (is_same_volume && s->config.storage == STORE_FILE);
     return is_receiver && is_due ? COPY_BACKUP_WAS_DUE : COPY_BACKUP_POSSIBLE;
 }
@@ -111,7 +111,8 @@ static void add_assignment(const struct js_clustered *c, const struct stream_ass
 }
 
 /* Returns whether the directory still belongs to the stream that a restore has replaced. */
-static bool is_of_predecessor(const struct js_clustered *c, slice account, const struct stream_assignment *s)
+static bool is_of_replaced_stream(const struct js_clustered *c, slice account,
+                                  const struct stream_assignment *s)
 {
     const struct js_account *a = js_account_find(c->node, account);
     const int64_t stored =
@@ -130,7 +131,8 @@ struct copy_evidence js_copy_of_assignment(const struct js_clustered *c, slice a
     e.state = h != NULL && !h->control->ending ? COPY_OPEN : COPY_ABSENT;
     if (e.state == COPY_ABSENT || e.backup == COPY_BACKUP_WAS_DUE)
         e.has_directory = js_copy_find_directory(c, account, s->config.name);
-    if (e.backup == COPY_BACKUP_WAS_DUE && e.has_directory == COPY_YES && is_of_predecessor(c, account, s))
+    if (e.backup == COPY_BACKUP_WAS_DUE && e.has_directory == COPY_YES &&
+        is_of_replaced_stream(c, account, s))
         e.has_directory = COPY_NO;
     return e;
 }
@@ -156,8 +158,8 @@ struct copy_evidence js_copy_of_change(const struct js_clustered *c, const struc
 {
     const struct stream_assignment *last = m->old_stream != NULL ? m->old_stream : m->stream;
     struct copy_evidence e = js_copy_of_assignment(c, m->account, m->stream);
-    /* A stream that is ending passes its name and its goals on to its successor, unless that must stay
-     * offline. */
+    /* A stream that is closing passes its name and its pending goals (goal.h) to the new stream of that name,
+     * unless that must stay offline. */
     if (js_node_hosted(c->node, m->account, m->stream->config.name) != NULL &&
         (e.is_replicated || e.has_directory != COPY_NO || !copy_lacks_backup(&e)))
         e.state = COPY_OPEN;

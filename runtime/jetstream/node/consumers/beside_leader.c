@@ -2,14 +2,13 @@
 
 #define BUSY_FOR (10 * NS_PER_SECOND) /* A consumer counts as busy for this long after a delivery. */
 
-/* Returns the leader of the consumer's stream, or 0. */
 static raft_id stream_leader(const struct consumer_replica *r)
 {
     const struct raft_group *g = replica_group(r->member.stream);
     return g != NULL ? js_group_state(g).leader : 0;
 }
 
-bool beside_leader_is_settled(const struct consumer_replica *r)
+bool beside_leader_is_busy_there(const struct consumer_replica *r)
 {
     return consumer_store_state(r->instance.state)->delivered_at > js_shard_wall(r->shard) - BUSY_FOR &&
            stream_leader(r) != 0 && consumer_replica_leader(r) == stream_leader(r);
@@ -30,7 +29,7 @@ static bool can_hand_over(const struct group_member *m, raft_id to)
 
 void beside_leader_turn(struct consumer_replica *r)
 {
-    /* Of the followers, only one that leads the stream waits for acks, to remove their messages. */
+    /* Only a follower that leads the stream waits for the commits of acks, to remove their messages. */
     group_member_announce_late(&r->member,
                                !consumer_replica_is_follower(r) && hosted_stream_leads(r->member.stream));
     const uint64_t delivered = consumer_store_state(r->instance.state)->delivered.consumer;
@@ -48,7 +47,7 @@ void beside_leader_turn(struct consumer_replica *r)
     unsigned settled = 0;
     for (const struct consumer_replica *other = m->stream->consumers.replicas;
          other != NULL && settled < BESIDE_MAX; other = other->next)
-        settled += beside_leader_is_settled(other);
+        settled += beside_leader_is_busy_there(other);
     if (settled < BESIDE_MAX)
         (void)handover_begin(&m->handover,
                              to); /* If this member has just lost its leadership, nothing has to move. */

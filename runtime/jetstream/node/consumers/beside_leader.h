@@ -20,6 +20,6 @@ enum { BESIDE_DELIVERIES = 256, BESIDE_MAX = 4 };
  * after each turn of the replica. */
 void beside_leader_turn(struct consumer_replica *);
 /* Returns whether the consumer has delivered lately, and is led by the server that leads its stream. */
-bool beside_leader_is_settled(const struct consumer_replica *);
+bool beside_leader_is_busy_there(const struct consumer_replica *);
 
 #endif

@@ -18,7 +18,7 @@ struct confirmation {
     void (*fn)(void *ctx, enum store_rc);
     void *ctx;
     struct confirmation *next_removal, **at_removal; /* in h->consumers.awaiting_removal */
-    /* In h->consumers.awaiting_log: the acknowledged message, and the time at which the wait ends. */
+    /* In h->consumers.awaiting_log: the acknowledged message, and when the wait for its removal ends. */
     uint64_t seq;
     int64_t deadline;
     slice consumer, to, payload;
@@ -53,7 +53,7 @@ void js_when_saved(struct hosted_stream *h, slice consumer, void (*fn)(void *, e
 
 void js_confirm_removal(struct hosted_stream *h, slice to, uint64_t seq)
 {
-    if (!stream_owes_removal(h->engine, seq)) {
+    if (!stream_will_remove_acked(h->engine, seq)) {
         js_shard_send(h->shard, h->account, &(struct js_outgoing){.to = to});
         return;
     }
@@ -149,7 +149,7 @@ static void complete_all(struct hosted_stream *h, struct confirmation **list)
 static void check_removals(struct hosted_stream *h)
 {
     for (struct confirmation *c = take_all(&h->consumers.awaiting_log), *next; c != NULL; c = next) {
-        bool is_owed = stream_owes_removal(h->engine, c->seq);
+        bool is_owed = stream_will_remove_acked(h->engine, c->seq);
         bool waits = is_owed && js_shard_now(h->shard) < c->deadline;
         struct confirmation **list = waits ? &h->consumers.awaiting_log : &h->consumers.confirmed;
         next = c->next;

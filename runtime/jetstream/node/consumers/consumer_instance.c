@@ -99,7 +99,7 @@ static enum store_rc load_state_from_backup(struct hosted_stream *h, slice name,
                  : STORE_NO_MEMORY;
         consumer_state_free(&state);
     }
-    (void)consumer_store_destroy(from); /* Files that stay are removed with their directory. */
+    (void)consumer_store_destroy(from); /* If this fails, the files are removed later with their directory. */
     return rc;
 }
 

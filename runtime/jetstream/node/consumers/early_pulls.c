@@ -10,12 +10,12 @@
 /* How long a pull request waits for interest in its reply subject, in ns. */
 #define GRACE (2 * NS_PER_SECOND)
 
-/* A pull that is forgotten early only takes one message along until its ack wait ends. */
+/* If an imported pull is evicted early from this cache, at most one message waits for its ack_wait. */
 enum { IMPORTED_PULLS = 256, IMPORTED_TEXT_MAX = 1024 };
 
 struct imported_pull {
     slice subject, account, reply; /* in `text` */
-    bool was_seen;                 /* A worker whose subscription never arrives here has not left. */
+    bool was_seen; /* The worker's subscription was here, so its absence means that it has left. */
     uint8_t text[];
 };
 
@@ -36,7 +36,7 @@ bool js_importer_has_left(const struct hosted_consumer *c, slice subject)
     return p->was_seen && !is_there;
 }
 
-/* Beyond a leaf connection an account's name has another meaning. */
+/* A request from a leaf connection is ignored, because its account name has another meaning here. */
 void js_note_importer(struct hosted_consumer *c, const struct internal_msg *l)
 {
     struct client_info info;
@@ -56,7 +56,7 @@ void js_note_importer(struct hosted_consumer *c, const struct internal_msg *l)
     p->reply = bytes_keep(&text, info.reply);
     free(*slot);
     *slot = p;
-    (void)js_importer_has_left(c, l->reply); /* This notes whether the worker is seen. */
+    (void)js_importer_has_left(c, l->reply); /* This only updates was_seen. */
 }
 
 bool js_reply_has_interest(const struct hosted_consumer *c, slice subject)

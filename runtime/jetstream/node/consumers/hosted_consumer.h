@@ -86,7 +86,7 @@ struct early_pulls {
     struct held_budget budget;
     struct net_timer timer;          /* ends the wait of the first request */
     struct sublist_watch *watch;     /* Watches for new subscriptions while requests wait. */
-    struct imported_pull **imported; /* a cache by the hash of the reply subject; NULL until the first */
+    struct imported_pull **imported; /* a cache of imported pulls by reply subject, or NULL */
 };
 
 /* Returns whether a message on the subject would reach a subscriber, also by a gateway's reply mapping. */
@@ -216,7 +216,7 @@ bool hosted_consumers_open(struct hosted_stream *, struct found_consumer *, stru
 /* Calls `fn` for each consumer that an open stream of a single server has on the disk and could not open. The
  * name "*" means that they cannot be listed. It waits for the disk only after such a failure. */
 void hosted_consumers_find_failed(const struct hosted_stream *, void (*fn)(void *ctx, slice name), void *ctx);
-/* Returns whether the consumer is such a one. */
+/* Returns whether the consumer is stored, but has failed to open. */
 bool hosted_consumer_has_failed(const struct hosted_stream *, slice name);
 /* [any] Sets the `state` from which the consumer's other replicas start. Returns false on allocation failure.
  */

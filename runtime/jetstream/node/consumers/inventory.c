@@ -32,8 +32,8 @@ void hosted_inventory_remove(const struct hosted_stream *h, slice consumer)
                                      stream_created(h->engine));
 }
 
-/* A restored stream may have the creation time of its predecessor, so only that removal has to be durable. An
- * entry that stays is reported, and can be deleted then. */
+/* The removal is synced only for a restore, because a restored stream may have the creation time of the one
+ * that it replaces. An entry that stays is reported as a missing consumer, which can be deleted then. */
 void hosted_inventory_clear(const struct hosted_stream *h, bool is_restored)
 {
     const struct asset_name name = name_of(h, SLICE_EMPTY);

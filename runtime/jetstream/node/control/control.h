@@ -48,10 +48,10 @@ struct stream_control {
     struct hosted_stream *predecessor; /* see hosted_stream_start_after; only while the stream is NEW */
     /* A failed removal may have left the predecessor's files in the directory. */
     bool has_remains;
-    bool keeps_store; /* Closing the stream passes its store to its dormant record. */
+    bool keeps_store; /* Closing the stream passes its memory store to a struct dormant_stream. */
 
     /* These fields belong to the stream's turns. */
-    uint64_t noted_last;     /* The last sequence at the previous turn of a member's R1 file stream. */
+    uint64_t noted_last;     /* For an R1 file stream in a cluster: the last sequence at the previous turn. */
     struct long_task upkeep; /* Is queued while the store has a maintenance backlog. */
     uint8_t prefetched;      /* The number of queued messages that the last prefetch covers. */
     bool receiver_full;      /* A direct get met backpressure, so the turn that repeats it is delayed. */
@@ -86,8 +86,8 @@ bool hosted_stream_open(struct hosted_stream *, const struct stream_config *, in
 /* Closes the stream with its consumers and replica, and fails its running tasks. `destroy` also deletes the
  * files. Returns the store's result. Does nothing to a stream without an engine. */
 enum store_rc hosted_stream_close(struct hosted_stream *, bool destroy);
-/* Does the first half of that for a shard that stops, and submits the store's last writes without waiting for
- * them. All streams then share their fsyncs. hosted_stream_close must follow in the same turn. */
+/* Does the first half of hosted_stream_close for a shard that stops, and submits the store's last writes
+ * without waiting for them. All streams then share their fsyncs. That call must follow in the same turn. */
 void hosted_stream_begin_stop(struct hosted_stream *);
 /* Frees a NEW or CLOSED stream once no loop can see it. The API loop must have dropped its name before, and
  * may itself release a stream that it has never posted to the shard. */
@@ -145,7 +145,7 @@ void js_shard_stop(struct js_shard *);
 void js_shard_queue_upkeep(struct js_shard *, struct hosted_stream *);
 /* Makes the shard's next tick visit an open stream, whose store may have changed. */
 void js_shard_watch(struct hosted_stream *);
-/* Ends that for a stream that has closed, and takes its subject index out of the memory budget. */
+/* Ends the ticks' visits of a closed stream, and takes its subject index out of the memory budget. */
 void js_shard_unwatch(struct hosted_stream *);
 
 /* ==== task.c: runs the tasks of the JetStream API (api/api.h). The tasks of one stream start in order, and

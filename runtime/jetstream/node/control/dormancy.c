@@ -44,8 +44,8 @@ static bool keep_log(struct dormant_stream *d, const struct group_member *m)
     return m == NULL || m->group == NULL || !m->config.memory || dormant_put_log(d, m->config.name, m->group);
 }
 
-/* Keeps all but the store. Returns false on allocation failure. */
-static bool keep_parts(struct dormant_stream *d, struct hosted_stream *h)
+/* Copies the in-memory state, except the store, to the record. Returns false on allocation failure. */
+static bool keep_memory_state(struct dormant_stream *d, struct hosted_stream *h)
 {
     bool ok = keep_log(d, replica_member(h));
     for (size_t i = 0; i < h->consumers.members.count; i++)
@@ -80,7 +80,7 @@ enum store_rc js_dormancy_begin(struct js_goal *g)
     if (hosted_stream_is_open(h) && has_anything_in_memory(h)) {
         js_dormant_free(h->dormant);
         h->dormant = new_record(h);
-        if (h->dormant == NULL || !keep_parts(h->dormant, h))
+        if (h->dormant == NULL || !keep_memory_state(h->dormant, h))
             log_err(h->shard->node->options.log,
                     "out of memory: stream '%.*s > %s' loses what it has in memory",
                     LOG_SLICE(h->account->name), h->name);
@@ -89,7 +89,7 @@ enum store_rc js_dormancy_begin(struct js_goal *g)
         return hosted_stream_close(h, false);
     }
     enum store_rc rc = hosted_stream_close(h, false);
-    g->dormant = h->dormant; /* A stream that has not opened yet passes its record on. */
+    g->dormant = h->dormant; /* A stream that has not opened yet still has its previous record. */
     h->dormant = NULL;
     return rc;
 }

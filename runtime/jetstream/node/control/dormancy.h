@@ -10,12 +10,12 @@
 /* Closes the goal's stream, and gives the goal what the stream had only in memory, if anything. An allocation
  * failure is logged, and loses that part. Returns the result of closing. */
 enum store_rc js_dormancy_begin(struct js_goal *);
-/* Call it before the goal's stream opens. It prepares the stream's record for that, or frees it if the
- * stream has been replaced or has changed its Raft group. */
+/* Call it before the goal's stream opens. It prepares the stream's dormant record for use, or frees the
+ * record if the stream has been replaced or has changed its Raft group. */
 void js_dormancy_end(const struct js_goal *);
-/* [the record's owner] NULL is allowed. */
+/* Frees a dormant record on the loop that owns it. NULL is allowed. */
 void js_dormant_free(struct dormant_stream *);
-/* [API loop] Frees the account's record of that stream, or all its records for an empty name. */
+/* [API loop] Frees the account's dormant record of that stream, or all its records for an empty name. */
 void js_dormant_drop(struct js_account *, slice stream);
 
 #endif

@@ -161,7 +161,7 @@ static void confirm_removal(struct js_goal *g)
     }
     bool pending = storage_edits_pending(n->writer.storage, dir);
     g->removed_dir = pending ? must_strdup(dir) : NULL;
-    /* The job overwrites STORE_CLOSED if it runs. */
+    /* The job replaces this STORE_CLOSED by its result, if it runs. */
     g->rc = pending ? STORE_CLOSED : files_rc(storage_removal_error(n->writer.storage, g->removal_failures));
     g->removal =
         (struct js_open_job){.shard = g->shard, .work = await_removal, .done = removal_awaited, .ctx = g};
@@ -549,7 +549,7 @@ static void reconcile_consumer(struct js_goal *g)
         g->rc = remove_asset(g, g->why);
         confirm_removal(g);
     } else if (h->replica == NULL && !stream_settle_removals(h->engine, js_shard_now(h->shard))) {
-        /* Its position would depend on a removal that may not hold. */
+        /* The consumer's start position must not depend on a removal that a failed write may still undo. */
         g->rc = stream_read_error(h->engine) != STORE_OK ? stream_read_error(h->engine) : STORE_WRITE_FAILED;
         fail_to_save(g, c != NULL ? JS_GOAL_FAILED : JS_GOAL_NOT_OPENED);
     } else {

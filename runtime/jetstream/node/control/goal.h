@@ -107,7 +107,7 @@ struct js_goal {
     struct js_shard *shard;
     enum js_goal_result result;
     struct js_failure failure;
-    struct dormant_stream *dormant; /* The goal owns it, unless `finished` takes it. */
+    struct dormant_stream *dormant; /* The goal owns this record, unless the `finished` callback takes it. */
     enum store_rc rc;               /* The result of closing the stream, or a disk error. */
     /* This server replies, because it led the asset that it updated or removed, or because the removed asset
      * had no leader. */
@@ -125,7 +125,7 @@ struct js_goal {
     struct js_open_job removal; /* The job that waits until the removal of `removed_dir` is durable. */
     char *removed_dir;
     bool holds_backlog;
-    bool creates_directory;    /* The stream's files go if it does not open. */
+    bool creates_directory;    /* The goal creates the stream's directory, and removes it on failure. */
     unsigned removal_failures; /* The value of storage_removal_failures when the goal began. */
     struct js_goal *next_updating;
 };

@@ -169,7 +169,7 @@ void js_refill_end(struct hosted_stream *h)
         f->fn(f->ctx);
     close_source(h);
     if (f->to != NULL)
-        (void)store_close(f->to, js_shard_wall(h->shard)); /* Nothing in it is needed any more. */
+        (void)store_close(f->to, js_shard_wall(h->shard)); /* Its contents are not needed any more. */
     free(f);
     h->control->refill = NULL;
 }

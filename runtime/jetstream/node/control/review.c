@@ -12,7 +12,7 @@ static bool may_move(const struct group_member *m)
         return false;
     const struct hosted_consumer *c =
         m->consumer != NULL ? hosted_consumer_find(m->stream, slice_str(m->consumer)) : NULL;
-    return c == NULL || !(consumer_has_pinned_client(c->engine) || beside_leader_is_settled(c->replica));
+    return c == NULL || !(consumer_has_pinned_client(c->engine) || beside_leader_is_busy_there(c->replica));
 }
 
 static void review(struct group_member *m, const struct js_lag *lag, uint32_t leads[JS_LEAD_KINDS])

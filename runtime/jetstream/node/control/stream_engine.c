@@ -9,8 +9,8 @@
 
 /* ---- effects ---- */
 
-/* The sender of a get chooses its reply subject. On a stamped one, the reply would pass for a new message of
- * the stored one's publisher. */
+/* Sends a reply to a get. The requester chooses the reply subject. On a subject with `stamp_publisher`, the
+ * reply could pass for a new message from the stored message's publisher, so that header is removed. */
 static enum delivery_verdict send_reply(struct hosted_stream *h, struct js_outgoing out)
 {
     if (out.hdr.len == 0 || !stamp_is_on(account_share(h->account)) ||
@@ -41,7 +41,7 @@ static void send_republished(void *ctx, const struct stream_message *m)
     pacing->pause = 0;
     const bool has_copy = mqtt_hooks.node.copy_republished(h, m);
     if (m->reply.len > 0 && m->subject.ptr[0] == '$')
-        return; /* This was only the copy for MQTT's sessions. */
+        return; /* This publish was only the stored copy for MQTT's sessions, so nothing else is sent. */
     js_shard_send(
         h->shard, h->account,
         &(struct js_outgoing){.to = m->subject, .hdr = m->hdr, .data = m->data, .has_mqtt_copy = has_copy});
@@ -120,7 +120,7 @@ static bool may_expire(void *ctx)
     return g != NULL && js_cluster_quorum_agrees_on_time(h->shard->node->cluster, g, hosted_wall_offset(h));
 }
 
-/* A single server opens the consumers together with their stream. In a cluster their goals follow. */
+/* A single server opens the consumers with their stream, and a cluster member only afterwards. */
 static bool knows_consumers(void *ctx)
 {
     const struct hosted_stream *h = ctx;

@@ -15,7 +15,7 @@
 
 /* Removes what a refused creation has left, so that no start finds a stream there. The journal's entry needs
  * no descriptor, and holds even if the files cannot be removed yet. */
-static void remove_refused_files(const struct js_goal *g)
+static void remove_files_of_refused_stream(const struct js_goal *g)
 {
     BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     const struct hosted_stream *h = g->stream;
@@ -35,7 +35,7 @@ static bool creates_directory(const struct js_goal *g)
     const char *dir = g->stream->dir;
     return g->client != NULL && n->clustered == NULL && g->restored == NULL && dir != NULL &&
            !disk_is_link(n->root.disk, dir) &&
-           (root_lacks(&n->root, dir) || storage_owes_removal(n->root.storage, dir));
+           (root_lacks(&n->root, dir) || storage_will_retry_removal(n->root.storage, dir));
 }
 
 static void end(struct js_goal *g, enum js_goal_result result)
@@ -50,7 +50,7 @@ static void end(struct js_goal *g, enum js_goal_result result)
     if (result == JS_GOAL_NOT_OPENED)
         (void)hosted_stream_close(g->stream, false); /* The storage logs a failure. */
     if (result == JS_GOAL_NOT_OPENED && g->creates_directory)
-        remove_refused_files(g);
+        remove_files_of_refused_stream(g);
     if (result != JS_GOAL_INTERRUPTED)
         g->stream->restored = NULL;
     g->opened(g, result);
@@ -125,7 +125,7 @@ static void list_consumers_of(void *ctx, const struct stream_config *copy)
                             l->names);
 }
 
-static void list_copies(void *stream, struct byte_buf *names)
+static void list_consumers_of_mirrors(void *stream, struct byte_buf *names)
 {
     const struct hosted_stream *h = stream;
     catalog_each_copy(h->shard->node->meta, h->account->name, list_consumers_of,
@@ -144,7 +144,7 @@ static bool open_all(struct js_goal *g)
     /* The first Raft snapshot needs the positions of the sources. */
     if (g->restored != NULL && !hosted_source_track(h))
         return js_fail(&g->failure, JS_ERR_INSUFFICIENT_RESOURCES);
-    stream_await_copies(h->engine, list_copies, h);
+    stream_await_source_consumers(h->engine, list_consumers_of_mirrors, h);
     if (g->lacks_consumers)
         stream_note_unopened(h->engine, SLICE_LIT("*"));
     if (!hosted_consumers_open(h, g->consumers, &g->failure))

@@ -48,14 +48,15 @@ static void raise_generation(struct js_account *a, slice, const struct js_args *
 }
 
 /* Lets the cluster know that earlier snapshots of this volume lack messages which no other server has. */
-static void note_only_messages(struct hosted_stream *h)
+static void note_unreplicated_messages(struct hosted_stream *h)
 {
     struct js_cluster *cluster = h->shard->node->cluster;
     if (cluster == NULL || h->replica != NULL || h->dir == NULL || !hosted_stream_is_open(h))
         return;
     uint64_t last = hosted_store_state(h).last;
-    if (last > h->control->noted_last && js_cluster_note_message(cluster))
-        js_call_api(h->js_account, h->name, raise_generation, (struct js_args){0}); /* or the next tick */
+    if (last > h->control->noted_last && js_cluster_note_unreplicated_write(cluster))
+        /* Or else the next tick. */
+        js_call_api(h->js_account, h->name, raise_generation, (struct js_args){0});
     h->control->noted_last = last;
 }
 
@@ -83,7 +84,7 @@ void hosted_stream_run(struct hosted_stream *h)
         hosted_latency_check(h);
     mqtt_hooks.node.turn(h, now);
     hosted_checkpoint_turn(h, now);
-    note_only_messages(h);
+    note_unreplicated_messages(h);
     if (hosted_stream_leads(h))
         hosted_source_turn(h, now);
     js_goals_reply(h);

@@ -400,7 +400,7 @@ static bool check_store(struct js_waiter *w)
     const struct hosted_consumer *c = kind == JS_CONSUMER_INFO && rc != STORE_OK
                                           ? hosted_consumer_find(w->stream, w->task->consumer)
                                           : NULL;
-    /* The counts of a replicated stream's consumer hold until it has to count again. */
+    /* After a read error, a replicated stream's consumer keeps valid counts until it has to count again. */
     const bool counts = kind == JS_CONSUMER_INFO && (stream_config(w->stream->engine)->num_replicas <= 1 ||
                                                      (c != NULL && consumer_count_has_failed(c->engine)));
     return rc == STORE_OK ||
@@ -416,7 +416,7 @@ static void dispatch_task(struct js_waiter *w)
     }
     switch (w->task->kind) {
     case JS_STREAM_INFO:
-        if (stream_prepare_counts(w->stream->engine, retry_after_read, w))
+        if (stream_await_exact_counts(w->stream->engine, retry_after_read, w))
             check_leader_for_info(w);
         return;
     case JS_CONSUMER_INFO:

@@ -8,7 +8,7 @@
 #include "jetstream/node/replica/replica.h"
 
 #define MAINTAINED_MIN 64 /* The streams that one tick maintains in rotation, unless that takes too long. */
-#define ROTATION_TICKS 60 /* The most ticks of one rotation. */
+#define ROTATION_TICKS 60 /* The most ticks in which all streams are maintained once. */
 #define PROBES_MAX     64 /* The most stores that probe the disk in one tick. */
 
 static struct store_status status_of(const struct hosted_stream *h)

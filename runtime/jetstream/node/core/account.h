@@ -36,8 +36,8 @@ struct js_account {
     struct names streams; /* of struct hosted_stream */
     /* The streams that subscribe before their assignments are known; see early.c. */
     struct names early;
-    struct names dormant;     /* of struct dormant_stream, while the account has no JetStream */
-    size_t closing;           /* The number of streams that have yet to close. */
+    struct names dormant; /* the struct dormant_stream of each stream, while the account has no JetStream */
+    size_t closing;       /* The number of streams that have yet to close. */
     enum store_rc closing_rc; /* The first error of the streams that have closed. */
     /* The account purge that is completed after the last stream has closed, or NULL. */
     struct js_task *purge;

@@ -43,7 +43,7 @@ struct js_waiter *js_waiter_copy(struct js_node *n, const struct js_task *r)
                                .client = bytes_keep(&to, r->client),
                                .subject = bytes_keep(&to, r->subject),
                                .reply = bytes_keep(&to, r->reply)};
-    /* The log of changes names what was removed. */
+    /* The filter is kept for the log line that says what was purged (change_log.c). */
     if (r->kind == JS_STREAM_PURGE)
         c->task.purge.filter = bytes_keep(&to, filter);
     else if (r->kind == JS_MSG_DELETE)
@@ -93,7 +93,7 @@ struct js_task_result js_waiter_result(const struct js_waiter *w)
 void js_waiter_return(struct js_waiter *w)
 {
     enum { LARGE = 64 << 10 };
-    /* A stream builds its results faster than the API loop sends them. */
+    /* A stream builds results faster than the API loop sends them, so large ones need room in the budget. */
     const size_t size = w->state.cap + w->object.cap;
     if (size >= LARGE && (w->task->kind == JS_STREAM_INFO || w->task->kind == JS_MSG_GET) &&
         !memory_admits(w->node->options.env->memory, MEMORY_FOR_REPLY, (int64_t)size, 0)) {

@@ -127,7 +127,7 @@ bool js_writer_open(struct js_writer *w, const struct js_node_options *o, char e
     store_run_options(&w->run, &so);
     if (so.parallel)
         descriptors_overlap_syncs(o->env->disk, so.syncs_max);
-    shared_sync_in(o->env->disk, so.dir);
+    shared_sync_set_directory(o->env->disk, so.dir);
     rc = storage_open(&so, &w->storage);
     if (rc < 0)
         snprintf(err, 256, "could not open the journal in \"%.150s\": %s", so.dir,
@@ -148,6 +148,6 @@ void js_writer_close(struct js_writer *w)
     if (w->storage != NULL)
         (void)store_run_end(&w->run, w->storage, w->has_started); /* The journal stays after a failure. */
     if (w->run.root != NULL)
-        shared_sync_in(w->run.root->disk, NULL);
+        shared_sync_set_directory(w->run.root->disk, NULL);
     dir_lock_release(&w->lock);
 }

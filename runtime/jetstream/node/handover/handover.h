@@ -84,7 +84,7 @@ struct handover {
     /* The consumer's name, or empty. A consumer uses the channel of its stream. */
     slice name;
 
-    /* The term in which this member leads because an operator has requested a step-down, or 0. */
+    /* The term in which this member leads because of an operator's step-down request, or 0. */
     uint64_t placed_term;
     struct net_timer timer;
     struct {
@@ -94,7 +94,7 @@ struct handover {
         /* The last log index when the host was first drained, or 0 if it has not been drained yet. */
         uint64_t index;
         raft_id peer;        /* the preferred successor, and after ACCEPT the real one */
-        bool by_operator;    /* The host sets it before handover_begin, for a requested step-down. */
+        bool by_operator;    /* An operator has requested the step-down. Set it before handover_begin. */
         unsigned candidates; /* The number of members that have not declined the offer. */
         struct held_queue held;
         struct held_budget budget;
@@ -109,12 +109,13 @@ struct handover {
         uint64_t term;
         raft_id peer;
         bool by_operator;
-        bool has_go; /* in HANDOVER_ACCEPTED */
+        bool has_go; /* GO has arrived, in the state HANDOVER_ACCEPTED */
         struct held_queue relayed, own;
         struct held_budget relayed_budget, own_budget;
         struct table twins;
     } in;
-    struct handover_numbering { /* The subscriptions that ask for numbers; `subs` is NULL without any. */
+    /* The subscriptions that make other servers number their requests; `subs` may be NULL. */
+    struct handover_numbering {
         struct internal_sub *box;
         struct account *account;
         struct sub **subs;

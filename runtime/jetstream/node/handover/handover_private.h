@@ -30,7 +30,7 @@ struct handover_msg {
     raft_id peer;  /* the sender of a received message, or the receiver */
     uint64_t term; /* The Raft term of the old leader. */
     const struct internal_msg *request;
-    bool by_operator; /* of a received offer */
+    bool by_operator; /* A received offer says that an operator has requested the step-down. */
 };
 
 static inline int64_t handover_now(const struct handover *h)
@@ -51,8 +51,8 @@ void incoming_close(struct handover *);
 /* Queues a request to be served before the host's own ones. Returns false if there is no room. */
 bool incoming_add(struct handover *, const struct internal_msg *);
 
-/* Returns whether the requests that other servers sent before they numbered them have arrived, or are
- * overdue. Nothing reports a change of the result. */
+/* Returns whether all requests that other servers sent before they began to number them have arrived, or are
+ * overdue. The caller must poll, because nothing reports a change. */
 bool numbering_has_begun(const struct handover *);
 /* Ends what handover_number has begun. */
 void numbering_end(struct handover *);

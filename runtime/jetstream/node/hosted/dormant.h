@@ -24,7 +24,7 @@ struct dormant_stream {
     int64_t bytes;       /* what `store` adds to the server's usage */
     /* The consumers without files. A member of a cluster has them in its assignments instead. */
     struct found_consumer *consumers;
-    struct names states; /* as the hosted stream's `kept_states` */
+    struct names states; /* the consumer states, as in the hosted stream's `kept_states` */
     struct names logs;   /* the Raft logs that were in memory, by the names of their groups */
 };
 

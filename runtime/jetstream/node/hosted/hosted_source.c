@@ -39,8 +39,8 @@ struct hosted_source {
 
 /* ---- effects ---- */
 
-/* In simulations, returns whether the stream's configuration lists the effect. After an allocation failure
- * the sources may still run by an earlier one. */
+/* In simulations, returns whether the stream's configuration has this effect (config/effects.h). After an
+ * allocation failure the sources may still use an earlier configuration. */
 static inline bool is_listed(const struct hosted_stream *h, enum effect_kind kind, slice subject)
 {
     return !h->shard->loop->env->one_thread || h->lacks_memory ||
@@ -175,7 +175,7 @@ static void direct_get(struct hosted_source *s, const struct internal_msg *l, in
         .subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
     enum get_freshness freshness =
         service_of(s) == MIRROR_SERVES_CURRENT ? GET_CURRENT : stale_get_policy(s->stream);
-    /* If the mirror has its origin's name, the get names the mirror too, and sees all its messages. */
+    /* A mirror with its origin's name is named by the get too, so the get sees all its messages. */
     const struct stream_config *c = stream_config(s->stream->engine);
     uint64_t first =
         c->allow_direct && slice_eq(c->name, c->mirror.name) ? 0 : sourcing_origin_first(s->engine);

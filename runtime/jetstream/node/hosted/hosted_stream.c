@@ -219,7 +219,7 @@ void hosted_stream_reload(struct hosted_stream *h)
                     h->name);
     }
     hosted_source_reload(h);
-    if (h->mqtt.queues != NULL) /* Its next turn follows the new imports. */
+    if (h->mqtt.queues != NULL) /* The stream's next turn opens forwarding queues for the new imports. */
         hosted_stream_wake(h);
 }
 

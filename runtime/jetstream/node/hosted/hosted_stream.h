@@ -121,7 +121,7 @@ struct hosted_quota {
     /* The bytes that the stream has added to the usage; 0 unless it is open or has a staged batch. Any loop
      * may read it. */
     _Atomic int64_t bytes;
-    int64_t in_flight; /* its part of account_usage.in_flight */
+    int64_t in_flight; /* the bytes that this stream has added to account_usage.in_flight */
     int64_t reported;  /* `bytes` at the last JS_EVENT_SIZE_CHANGED */
     unsigned tier;     /* The account's usage tier in which `bytes` is counted. */
     bool is_extra;     /* see js_quota_set_extra */
@@ -206,7 +206,7 @@ struct hosted_stream {
     struct hosted_group group;
     /* The subject token of the stream's handovers: the hashes of the account's name and the stream's name. */
     char channel[16];
-    enum stream_kind kind; /* [any] It never changes, and is known without an engine. */
+    enum stream_kind kind; /* [any] The kind never changes, and is known without an engine. */
     char name[JS_NAME_MAX + 1];
 };
 

@@ -101,7 +101,7 @@ static inline void count_on_server(struct hosted_stream *h, int64_t bytes)
         memory_budget_follow(n->options.env->memory, MEMORY_STREAMS, before, before + bytes);
 }
 
-/* A large change does not wait for the next round of reports. */
+/* Reports the stream's size at once after a large change, instead of in the next round of reports. */
 static void report_size(struct hosted_stream *h)
 {
     const int64_t limit = atomic_load_explicit(&h->js_account->usage.least_limit, memory_order_relaxed);
@@ -126,7 +126,7 @@ static void changed(void *ctx, int64_t bytes)
 }
 
 /* Returns the most by which the stream can grow. */
-static int64_t room_in(const struct hosted_stream *h)
+static int64_t max_growth_of(const struct hosted_stream *h)
 {
     const struct stream_config *c = stream_config(h->engine);
     return c->max_bytes <= 0 ? INT64_MAX : c->max_bytes > h->quota.bytes ? c->max_bytes - h->quota.bytes : 0;
@@ -147,7 +147,7 @@ void js_quota_turn(struct hosted_stream *h)
         return;
     const int64_t bytes =
         hosted_stream_is_open(h) && hosted_stream_leads(h) ? (int64_t)stream_bytes_in_flight(h->engine) : 0;
-    set_in_flight(h, (bytes < room_in(h) ? bytes : room_in(h)) *
+    set_in_flight(h, (bytes < max_growth_of(h) ? bytes : max_growth_of(h)) *
                          usage_tier(stream_config(h->engine)->num_replicas));
 }
 
@@ -155,7 +155,7 @@ bool js_quota_pauses(struct hosted_stream *h)
 {
     struct account_usage *u = &h->js_account->usage;
     if (atomic_load_explicit(&u->writers, memory_order_relaxed) == 0 || !hosted_stream_leads(h) ||
-        stream_traits(h->engine)->has_own_quota || room_in(h) == 0)
+        stream_traits(h->engine)->has_own_quota || max_growth_of(h) == 0)
         return false;
     js_quota_turn(h);
     const bool is_alone =

@@ -34,7 +34,7 @@ struct js_loader {
     bool no_memory;
     /* The name of the stream's missing consumer, "*" for several, or empty. */
     char missing[JS_NAME_MAX + 1];
-    struct catalog_stream *stream;     /* whose missing consumers are being added */
+    struct catalog_stream *stream;     /* the stream whose missing consumers are being added */
     char unsupported[JS_NAME_MAX + 1]; /* The name of a consumer that this release cannot run, or empty. */
 };
 
@@ -51,7 +51,7 @@ struct recovery {
     struct js_node *node;
     struct js_account *account;
     char name[JS_NAME_MAX + 1];
-    char missing[JS_NAME_MAX + 1]; /* as in struct js_loader */
+    char missing[JS_NAME_MAX + 1]; /* the stream's missing consumer, "*" for several, or empty */
     bool complete;                 /* all its consumers could be read */
     bool unreadable, failed;
     int64_t begun;
@@ -263,7 +263,7 @@ static bool catalog_restored_consumer(struct catalog_stream *m, struct found_con
     struct js_failure f = {0};
     bool ok = (slice_eq(c->name, dir_name) && dir_name.len <= sizeof c->own_name) ||
               js_fail(&f, JS_ERR_CONSUMER_DURABLE_NAME_NOT_MATCH_SUBJECT);
-    if (ok && c->offline[0] != 0) /* It would run without the settings that this release does not know. */
+    if (ok && c->offline[0] != 0) /* It must not run without the settings unknown to this release. */
         ok = js_fail_text(&f, JS_ERR_CONSUMER_OFFLINE_REASON, "%s", c->offline);
     fit_replicas(&c->config, &m->config);
     detach_mirror_or_source(&c->config);
@@ -462,7 +462,7 @@ static void add_missing_consumer(void *loader, slice name)
     catalog_offline_consumer(l, l->stream, name, JS_STREAM_MISSING_TEXT);
 }
 
-/* Moves the dormant consumers of the stream to the list and into the catalog, and returns the list. */
+/* Moves the consumers kept in memory (dormant.h) to the list and into the catalog, and returns the list. */
 static struct found_consumer *add_dormant_consumers(struct js_loader *l, struct catalog_stream *m,
                                                     struct found_consumer *all)
 {
@@ -481,7 +481,7 @@ static void load_dormant_streams(struct js_loader *l)
 {
     struct js_account *a = l->account;
     struct catalog_account *shown = catalog_account(l->node->meta, a->account->name);
-    for (size_t i = a->dormant.count; i-- > 0;) { /* Opening a stream takes its record out. */
+    for (size_t i = a->dormant.count; i-- > 0;) { /* Opening a stream removes its record. */
         const struct dormant_stream *d = a->dormant.items[i].value;
         struct stream_config config;
         if (d->store == NULL || catalog_stream(shown, d->config.name) != NULL)
@@ -632,7 +632,7 @@ static void remove_hidden(const struct js_account *a, const char *name)
 {
     char dir[DISK_PATH_MAX];
     if (stream_dir(a, name, dir))
-        /* What stays is unused, and only takes room. */
+        /* Leftover files only take room. */
         (void)files_remove_tree(a->node->options.env->disk, dir);
 }
 
@@ -678,7 +678,7 @@ static void remove_leftovers(const struct js_account *a)
     const struct js_node *n = a->node;
     root_clean_staging(&n->root);
     if (root_path(&n->root, dir, "%.*s/__snapshots__", LOG_SLICE(a->account->name)))
-        (void)files_remove_tree(n->options.env->disk, dir); /* What stays is unused, and only takes room. */
+        (void)files_remove_tree(n->options.env->disk, dir); /* Leftover files only take room. */
 }
 
 /* Counts as unrecovered the streams that the journal could not create, which have no directory to list. */

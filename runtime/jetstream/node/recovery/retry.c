@@ -16,7 +16,7 @@ struct js_retry {
     bool removes;
     /* The failed goal holds the stream's retention, which is released after the removal. */
     bool holds_backlog;
-    struct js_waiter *client; /* It gets its reply after the removal; or NULL. */
+    struct js_waiter *client; /* The client that gets a reply after the removal, or NULL. */
     uint64_t serial;          /* For a consumer: the serial of its stream in the catalog. */
     uint8_t bytes[];
 };

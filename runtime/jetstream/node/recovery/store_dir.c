@@ -61,7 +61,7 @@ static int64_t time_sync(const struct js_node *n, const char *path)
         best = took < best ? took : best;
     }
     disk_close(f);
-    (void)disk_unlink(env->disk, path); /* A file that stays is unused. */
+    (void)disk_unlink(env->disk, path); /* A leftover file is harmless. */
     return rc < 0 ? rc : best;
 }
 

@@ -8,23 +8,23 @@
 #include "store/storage_edit.h"
 
 #define POLL_NS (NS_PER_SECOND / 1000)
-/* A round that is overdue is looked at, and a snapshot is repeated, this often. */
+/* How often an erase that is overdue is checked, and its snapshot requested again. */
 #define RETRY_NS (NS_PER_SECOND / 2)
-/* Client libraries wait five seconds for a reply. */
+/* How long the reply waits for other replicas. Client libraries wait five seconds for it. */
 #define PATIENCE_NS (3 * NS_PER_SECOND)
 /* A member that has been silent for longer has missed a heartbeat, and counts as stopped. */
 #define SILENCE_NS (3 * NS_PER_SECOND / 2)
 
 enum step {
     STEP_IDLE,
-    /* A leader waits until its followers have the erase. A snapshot would only tell them of a removal. */
+    /* A leader waits until its followers have the erase's entry. A snapshot would only show a removal. */
     STEP_REPLICATE,
     STEP_COMPACT,       /* The first snapshot covers the erase, and ends the log's last block. */
-    STEP_COMPACT_BLOCK, /* The second one covers the rest of that block. */
+    STEP_COMPACT_BLOCK, /* The second snapshot covers the rest of the log's last block. */
     STEP_JOURNAL,
 };
 
-/* All erases up to a count, the last of which has this log index, or 0 without a log. */
+/* A set of erases: the first `count` ones, and the log index of the last of them, or 0 without a log. */
 struct erases {
     uint64_t count, index;
 };
@@ -33,7 +33,7 @@ struct erasure {
     struct erases wanted, running, done;
     uint64_t forgotten; /* The log index up to which this server has proposed to forget the erases. */
     enum step step;
-    uint64_t goal; /* the log index that a snapshot must cover, or the ticket of storage_shed */
+    uint64_t goal; /* the log index that a snapshot must cover, or the ticket of storage_drop_segments */
     int64_t began, next_snapshot;
     struct js_waiters clients;
     struct net_timer timer;
@@ -65,7 +65,7 @@ static struct erasure *open_erasure(struct hosted_stream *h)
 /* ---- the other replicas ---- */
 
 /* Returns the log index of the last erase that the member has reported, or 0. */
-static uint64_t reported_by(const struct erasure *e, raft_id member)
+static uint64_t last_erase_reported_by(const struct erasure *e, raft_id member)
 {
     for (size_t i = 0; i < READ_PEERS_MAX; i++) {
         if (e->reports[i].member == member)
@@ -84,21 +84,22 @@ static bool awaits_follower(const struct hosted_stream *h, uint64_t index, bool 
         const struct js_peer *server = js_node_peer(h->shard->node, p.id);
         if (!p.member || server == NULL || !server->online || h->shard->loop->now - p.last_heard > SILENCE_NS)
             continue;
-        if (needs_report ? server->is_midge && reported_by(h->erasure, p.id) < index : p.match < index)
+        if (needs_report ? server->is_midge && last_erase_reported_by(h->erasure, p.id) < index
+                         : p.match < index)
             return true;
     }
     return false;
 }
 
-/* A follower has reported to an earlier leader, so only the leader of the erase knows the result. */
-static bool lacks_reports(const struct hosted_stream *h, uint64_t index)
+/* Followers report only to the leader of the erase, so a replica that no longer leads cannot confirm it. */
+static bool erase_is_unconfirmed(const struct hosted_stream *h, uint64_t index)
 {
     return group_of(h) != NULL && (!replica_is_leader(h->replica) || awaits_follower(h, index, true));
 }
 
 /* Lets the group forget the erases that every peer has reported. A stopped peer counts, and so does one that
  * is still being added. */
-static void forget_reported(struct hosted_stream *h)
+static void forget_confirmed_erases(struct hosted_stream *h)
 {
     struct erasure *e = h->erasure;
     struct raft_peer_status p;
@@ -109,10 +110,10 @@ static void forget_reported(struct hosted_stream *h)
     for (size_t i = 0; raft_peer_at(raft, i, &p); i++) {
         const struct js_peer *server = js_node_peer(h->shard->node, p.id);
         const bool never_reports = server != NULL && server->online && !server->is_midge;
-        if (!never_reports && reported_by(e, p.id) < through)
-            through = reported_by(e, p.id);
+        if (!never_reports && last_erase_reported_by(e, p.id) < through)
+            through = last_erase_reported_by(e, p.id);
     }
-    /* After a failure the facts stay until the next erase. */
+    /* After a failure the erases stay in snapshots until the next erase. */
     if (through > e->forgotten && stream_group_forget_erases(h->replica->engine, through))
         e->forgotten = through;
 }
@@ -143,7 +144,7 @@ void erasure_on_report(struct hosted_stream *h, slice report)
         i = e->next_report++ % READ_PEERS_MAX;
     e->reports[i].member = member;
     e->reports[i].index = get_u64(report.ptr + 8);
-    forget_reported(h);
+    forget_confirmed_erases(h);
 }
 
 /* ---- rounds ---- */
@@ -155,7 +156,7 @@ static void begin_step(struct erasure *e, enum step step, uint64_t goal)
     e->next_snapshot = 0;
 }
 
-/* Returns whether a snapshot covers the goal, and requests one otherwise. */
+/* Returns whether a snapshot covers the log index `goal`, and requests one otherwise. */
 static bool is_compacted(struct hosted_stream *h, int64_t now)
 {
     struct erasure *e = h->erasure;
@@ -172,7 +173,7 @@ static bool is_compacted(struct hosted_stream *h, int64_t now)
 }
 
 /* Takes the next step if it is due, and returns whether it has. The log and the journal of an encrypted
- * stream need no round. */
+ * stream hold no plain copy to remove. */
 static bool advance(struct hosted_stream *h, int64_t now)
 {
     struct erasure *e = h->erasure;
@@ -199,16 +200,16 @@ static bool advance(struct hosted_stream *h, int64_t now)
     case STEP_COMPACT_BLOCK:
         if (!is_compacted(h, now))
             return false;
-        begin_step(e, STEP_JOURNAL, storage_shed(storage));
+        begin_step(e, STEP_JOURNAL, storage_drop_segments(storage));
         return true;
     case STEP_JOURNAL:
-        if (!storage_has_shed(storage, e->goal))
+        if (!storage_segments_are_dropped(storage, e->goal))
             return false;
         e->done = e->running;
         e->step = STEP_IDLE;
         if (group_of(h) != NULL && !replica_is_leader(h->replica))
             send_report(h, e->done.index);
-        forget_reported(h);
+        forget_confirmed_erases(h);
         return true;
     }
     return false;
@@ -233,7 +234,7 @@ static void on_timer(void *stream)
     for (const struct js_waiter *w; (w = e->clients.first) != NULL;) {
         if (w->erase.count > e->done.count)
             break;
-        if (!lacks_reports(h, w->erase.index))
+        if (!erase_is_unconfirmed(h, w->erase.index))
             js_waiter_return(js_waiters_take(&e->clients));
         else if (now >= w->erase.until)
             reply_unconfirmed(h, js_waiters_take(&e->clients));
@@ -250,7 +251,7 @@ static uint64_t last_erase_in_log(const struct hosted_stream *h)
     return h->replica != NULL ? stream_group_last_erase(h->replica->engine) : 0;
 }
 
-static void want_round(struct hosted_stream *h)
+static void request_erase_round(struct hosted_stream *h)
 {
     struct erasure *e = h->erasure;
     e->wanted = (struct erases){e->wanted.count + 1, last_erase_in_log(h)};
@@ -265,7 +266,7 @@ void erasure_follow_log(struct hosted_stream *h)
 {
     if (last_erase_in_log(h) != (h->erasure != NULL ? h->erasure->wanted.index : 0) && is_on_disk(h)) {
         open_erasure(h);
-        want_round(h);
+        request_erase_round(h);
     }
 }
 
@@ -276,7 +277,7 @@ void erasure_hold_reply(struct hosted_stream *h, struct js_waiter *w)
         js_waiter_return(w);
     } else {
         open_erasure(h);
-        want_round(h);
+        request_erase_round(h);
         w->erase.count = h->erasure->wanted.count;
         w->erase.index = h->erasure->wanted.index;
         w->erase.until = js_shard_now(h->shard) + PATIENCE_NS;

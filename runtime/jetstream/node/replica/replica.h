@@ -118,7 +118,6 @@ struct replica_damage {
     bool awaits_reset; /* The replica is broken only because it has diverged, which it repairs by itself. */
 };
 struct replica_damage replica_damage_of(const struct replica *);
-/* Applies the server's present feature flags. */
 void replica_reload(struct replica *);
 /* Returns only the `is_broken` of replica_damage_of. */
 bool replica_is_broken(const struct replica *);

@@ -79,7 +79,7 @@ struct replica_reads {
     char inbox[8]; /* the random token in the subject of `answers` */
     /* A leader announces each commit at once until this time, because a follower has asked for its index. */
     int64_t prompt_until;
-    struct { /* When a follower last asked for that on behalf of its consumers. */
+    struct { /* When a follower last requested prompt commits for its consumers. */
         int64_t at;
         uint64_t term, commit;
     } prompted;

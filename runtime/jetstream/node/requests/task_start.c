@@ -30,7 +30,7 @@ size_t js_task_room(void)
     return sizeof(struct js_goal);
 }
 
-/* Completes the delete of a consumer that was not open, if that is because its directory is missing. */
+/* Completes the delete of a consumer that was not open because its directory is missing. */
 static void forget_missing_consumer(struct js_goal *g)
 {
     const struct js_node *n = g->account->node;

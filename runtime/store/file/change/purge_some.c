@@ -327,7 +327,7 @@ static enum store_rc take_purge_step(struct store *s, slice filter, uint64_t bel
                                            below, all ? 0 : keep, budget, c);
         if (planned != STORE_OK)
             return planned == STORE_EOF ? STORE_OK : planned;
-        /* The removal of the file records which directory a request has purged (journal_basis.h). */
+        /* Unlinking index.db makes the journal record the purged directory (journal_basis.h). */
         fs->index_on_disk |= budget != STORE_AT_ONCE;
         fs_drop_index(fs);
     } else if (c->work->tidies && c->work->failures == fs->failures) {

@@ -132,8 +132,8 @@ static bool stays_when_empty(const struct block *b)
     return is_last(b) && b->raw <= KEPT_EMPTY_MAX && b->fs->failure == STORE_OK;
 }
 
-/* Before a block loses its last message: if it holds the stream's last sequence, that is remembered in a new
- * block. */
+/* If the block holds the stream's last sequence and is about to lose its last message, records that sequence
+ * in a new block. */
 static enum store_rc remember_last(struct file_store *fs, struct block *b, bool *wrote)
 {
     *wrote = is_last(b) || b->last == fs->last;

@@ -1,9 +1,9 @@
 /* After a crash: bytes that were acknowledged through the journal go into the blocks.
  *
- * An entry is a run of whole records. It is written unless the block has other records there. Where it has
- * other sound records, then somebody else (the Go server) has written the stream since: those are the truth
- * now, and the journal's are given up. An entry that begins inside a sound record or behind the end, or is
- * for a block that is compressed by now, is older than the block: what voided it was lost to damage of the
+ * An entry is an extent of whole records. It is written unless the block has other records there. Where it
+ * has other sound records, then somebody else (the Go server) has written the stream since: those are the
+ * truth now, and the journal's are given up. An entry that begins inside a sound record or behind the end, or
+ * is for a block that is compressed by now, is older than the block: what voided it was lost to damage of the
  * journal. It is passed over. */
 #include "store/file/recovery/recovery.h"
 
@@ -83,38 +83,38 @@ static bool is_older(const struct replay *rp, const struct journal_entry *e)
     return rp->sealed || e->offset > rp->plain.len || (there != NULL && there->first < e->offset);
 }
 
-/* Where in the run the block's content stops being the same. */
-static size_t same_until(const struct replay *rp, const uint8_t *run, size_t len, uint64_t offset)
+/* Where in the extent the block's content stops being the same. */
+static size_t same_until(const struct replay *rp, const uint8_t *extent, size_t len, uint64_t offset)
 {
     slice have = slice_from(buf_view(&rp->plain), (size_t)offset);
     size_t at = 0;
     struct record r;
-    while (at < len && record_peek(run + at, len - at, &r) == RECORD_GOOD && at + r.size <= have.len &&
-           memcmp(run + at, slice_ptr(have) + at, r.size) == 0)
+    while (at < len && record_peek(extent + at, len - at, &r) == RECORD_GOOD && at + r.size <= have.len &&
+           memcmp(extent + at, slice_ptr(have) + at, r.size) == 0)
         at += r.size;
     return at;
 }
 
-/* Returns true if writing the run would change an intact record. */
-static bool contradicts(const struct replay *rp, const uint8_t *run, size_t len, uint64_t offset)
+/* Returns true if writing the extent would change an intact record. */
+static bool contradicts(const struct replay *rp, const uint8_t *extent, size_t len, uint64_t offset)
 {
     for (size_t at = 0; at < len && offset + at < rp->plain.len; at++) {
-        if (run[at] != rp->plain.ptr[offset + at] && sound_at(rp, offset + at) != NULL)
+        if (extent[at] != rp->plain.ptr[offset + at] && sound_at(rp, offset + at) != NULL)
             return true;
     }
     return false;
 }
 
-/* The records of the run are in the block now. */
-static int note_run(struct replay *rp, const uint8_t *run, size_t len, uint64_t offset)
+/* The records of the extent are in the block now. */
+static int note_extent(struct replay *rp, const uint8_t *extent, size_t len, uint64_t offset)
 {
     struct record r;
     if (offset < rp->plain.len) {
         rp->seen = 0; /* over others: look again */
         return 0;
     }
-    buf_bytes(&rp->plain, run, len);
-    for (size_t at = 0; record_peek(run + at, len - at, &r) == RECORD_GOOD; at += r.size) {
+    buf_bytes(&rp->plain, extent, len);
+    for (size_t at = 0; record_peek(extent + at, len - at, &r) == RECORD_GOOD; at += r.size) {
         if (!add_extent(rp, offset + at, offset + at + r.size))
             return -ENOMEM;
     }
@@ -124,23 +124,24 @@ static int note_run(struct replay *rp, const uint8_t *run, size_t len, uint64_t 
 static int put_bytes(struct replay *rp, struct block *b, struct disk_file *f, const struct journal_entry *e)
 {
     size_t len = e->bytes.len;
-    uint8_t *run = malloc(len);
-    if (run == NULL)
+    uint8_t *extent = malloc(len);
+    if (extent == NULL)
         return -ENOMEM;
-    memcpy(run, e->bytes.ptr, len);
+    memcpy(extent, e->bytes.ptr, len);
     int rc = 0;
-    if (b->fs->encrypted && !b->plain_file && !crypt_block(&b->key, e->offset, run, run, len))
+    if (b->fs->encrypted && !b->plain_file && !crypt_block(&b->key, e->offset, extent, extent, len))
         rc = -ENOMEM;
-    size_t at = rc == 0 ? same_until(rp, run, len, e->offset) : len;
-    rp->conflict = contradicts(rp, run + at, len - at, e->offset + at);
+    size_t at = rc == 0 ? same_until(rp, extent, len, e->offset) : len;
+    rp->conflict = contradicts(rp, extent + at, len - at, e->offset + at);
     if (rc == 0 && !rp->conflict) {
         ssize_t written = disk_pwrite(f, e->bytes.ptr, len, e->offset);
         rc = written < 0 ? (int)written : 0;
         rp->bytes += len - at;
-        if (rc == 0 && at < len) /* After a kill the block has most runs, and is not read again for them. */
-            rc = note_run(rp, run + at, len - at, e->offset + at);
+        if (rc == 0 &&
+            at < len) /* After a kill the block has most extents, and is not read again for them. */
+            rc = note_extent(rp, extent + at, len - at, e->offset + at);
     }
-    free(run);
+    free(extent);
     return rc;
 }
 

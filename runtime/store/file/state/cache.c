@@ -48,8 +48,7 @@ static size_t budget_now(struct store_cache *c)
     return unused > c->budget ? unused : c->budget;
 }
 
-/* Returns the bytes that the images being written may take under a memory limit. The spares may take as
- * many. */
+/* Returns the bytes that the blocks being written may take under a memory limit, as may the spare buffers. */
 static size_t writers_budget(const struct store_cache *c)
 {
     const size_t quarter = c->pool != NULL ? c->pool->budget / 4 : 0;
@@ -87,7 +86,7 @@ static struct image_buf *take_spare(struct store_cache *c, struct image_buf **at
     return b;
 }
 
-/* Frees the spares that have waited for at least so many rests. */
+/* Frees the spare buffers that have been unused while the cache's `rests` rose by this number. */
 static void free_spares(struct store_cache *c, unsigned rests)
 {
     for (struct image_buf **at = &c->spares; *at != NULL;) {

@@ -53,7 +53,7 @@ struct image_buf {
     unsigned refs;
     bool mapped; /* The bytes are a memory mapping, and not from the heap. */
     struct image_buf *next_spare;
-    unsigned spared; /* The cache's `rests` when the buffer became a spare. */
+    unsigned spared; /* The cache's `rests` when the buffer became unused. */
 };
 
 /* A block's plain content in memory, or a part of it: the last block's bytes from `base` on, or a window
@@ -238,7 +238,7 @@ struct lost_list {
     uint64_t bytes;
 };
 
-/* The store's commit job, which writes a run of one block's bytes. At most one is in flight, and `out` is
+/* The store's commit job, which writes an extent of one block's bytes. At most one is in flight, and `out` is
  * then set. */
 struct commit {
     struct storage_job job;
@@ -251,7 +251,7 @@ struct commit {
     uint64_t end; /* The block's plain length after the write. */
     /* The store's mark that becomes durable with this job, or 0 if the job does not write all changes. */
     uint64_t mark;
-    uint64_t last_seq; /* The job and the earlier ones have all messages up to this sequence. */
+    uint64_t last_seq; /* This job and the earlier ones have written all messages up to this sequence. */
     /* The number of the last block when the job was submitted. A directory sync in the job covers the names
      * up to it. */
     uint32_t named;
@@ -295,7 +295,7 @@ struct later_unlink {
     char *path;     /* NULL stands for a sync of the directory. */
     uint32_t block; /* The number of the last block when the unlink was queued. */
     uint64_t end;   /* That block's plain size at that time. */
-    uint64_t last;  /* Its last sequence at that time. */
+    uint64_t last;  /* That block's last sequence at that time. */
 };
 
 /* A file in which a failed write has left an invalid tail. */
@@ -429,10 +429,10 @@ struct file_store {
     bool closed;
     bool hidden;             /* The store's directory was renamed, and is being removed. */
     bool index_stale;        /* something changed since index.db was written */
-    struct seqset unrenewed; /* the blocks in doubt that a start could not copy on a full disk */
+    struct seqset unrenewed; /* blocks with a failed fsync that a start had no room to copy */
     bool lacks_marker;       /* doubt_mark has warned */
     bool index_on_disk;      /* there may be an index.db */
-    /* The hash of the plain form of the index.db that the opening has read, or 0 if that file may be gone. */
+    /* The hash of the decrypted index.db that was read at the opening, or 0 if that file may be gone. */
     uint64_t opened_index;
     /* The blocks' `ttls` tell which blocks have no message with a TTL (index.db version 2 and later). */
     bool ttl_counts_known;

@@ -1,4 +1,4 @@
-/* Between the store and the storage: one job at a time, a run of bytes of one block each. */
+/* Between the store and the storage: one job at a time, an extent of bytes of one block each. */
 #include "store/file/write/write.h"
 
 #include "base/container_of.h"
@@ -222,7 +222,7 @@ static bool take_result(struct file_store *fs, int rc)
         b->durable = end;
     }
     /* The journal has the whole job, and only opening one of its other files has failed. The reload keeps the
-     * records, so they must not be refused. It can undo the job's unlinks. */
+     * records, so they must not be refused. But the reload can undo the job's unlinks. */
     const bool lacks_only_files = safe && journaled && storage_lacks_descriptors(rc);
     if ((rc == 0 || lacks_only_files) && last_seq > fs->kept_seq)
         fs->kept_seq = last_seq;

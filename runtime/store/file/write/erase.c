@@ -220,7 +220,7 @@ enum store_rc block_erase(struct block *b, uint64_t seq)
     enum store_rc rc = block_part(b, seq, &m);
     if (rc != STORE_OK || (size = find_record(m, seq, &at)) == 0)
         return rc;
-    fs_drop_index(fs); /* It lists the message's subject. */
+    fs_drop_index(fs); /* index.db must go, because it lists the message's subject. */
     if (b->compressed || b->damaged)
         return rewrite_block_erasing(b, seq);
     rc = enqueue(b, seq, slice_make(m->buf->bytes + at, size), m->base + at);

@@ -13,7 +13,8 @@
 #define INDEX_FILE_MAX (1ULL << 36)
 #define OPTIONAL_MAX   1000000u
 #define TEXT_MAX       64
-#define EDITED_MAX     (64u << 10) /* Writing a larger file twice takes longer than its own fsyncs. */
+/* The largest file that goes through the journal. A larger one is quicker with its own fsyncs. */
+#define EDITED_MAX (64u << 10)
 
 /* ---- writing ---- */
 

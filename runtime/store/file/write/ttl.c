@@ -84,7 +84,7 @@ static enum store_rc read_ttls(struct file_store *fs, uint64_t *stamp)
     enum store_rc rc = files_read(fs->host.disk, path, 1ULL << 32, &b);
     if (rc == STORE_NOT_FOUND || rc == STORE_OK) {
         struct side_reader r;
-        (void)index_unseal(&fs->keys, &b); /* A file that does not open is empty, and so counts as damaged. */
+        (void)index_unseal(&fs->keys, &b); /* An unreadable file is emptied, and so counts as damaged. */
         enum side_fault f = rc == STORE_OK ? side_open(&r, buf_view(&b)) : SIDE_SHORT;
         bool present = rc == STORE_OK;
         int64_t expires;
@@ -102,7 +102,7 @@ static enum store_rc read_ttls(struct file_store *fs, uint64_t *stamp)
             if (present) {
                 fs_log(fs, 2, "Error loading TTL state: %s",
                        f == SIDE_VERSION ? "thw: encoded version not known" : "short buffer");
-                (void)disk_unlink(fs->host.disk, path); /* A file that stays is unused. */
+                (void)disk_unlink(fs->host.disk, path); /* A leftover file is harmless. */
             }
         }
     }

@@ -83,8 +83,8 @@ struct traffic {
     uint64_t window; /* unconfirmed messages of one sender; 0: as many as keep the server busy */
     uint64_t batch;  /* The number of messages in one pull request. */
     enum traffic_acks acks;
-    uint64_t count;   /* The run ends after this many messages. */
-    int64_t duration; /* If this is above 0, the run ends after this many ns at the latest. */
+    uint64_t count;   /* The load ends after this many messages. */
+    int64_t duration; /* If this is above 0, the load ends after this many ns at the latest. */
     double rate;      /* Messages per second of all senders together, or 0 for no limit. */
 };
 
@@ -107,7 +107,7 @@ enum load {
     LOAD_CONSUME,
     LOAD_KV_PUT,
     LOAD_KV_GET,
-    LOAD_FETCH, /* This and the following loads are not part of a whole run. */
+    LOAD_FETCH, /* This and the following loads are not part of the default set. */
     LOAD_ORDERED,
     LOAD_SERVE,
 };

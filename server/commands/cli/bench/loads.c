@@ -1,4 +1,4 @@
-/* Turns a load and the command line into traffic. Each run has a stream and subjects of its own. */
+/* Turns a load and the command line into traffic. Each benchmark has a stream and subjects of its own. */
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/arguments.h"
 #include "server/commands/cli/bench/bench_private.h"

@@ -120,15 +120,16 @@ static void send_config(const struct item *item)
         return;
     }
     if (creates)
-        api_check(put_stream(item, "CREATE", stream_creatable(stream_unsealed(item->wanted))), what);
+        api_check(put_stream(item, "CREATE", stream_config_for_creation(stream_before_seal(item->wanted))),
+                  what);
     /* The Go server checks the configuration as if it were not sealed, and sets the discard policy itself. */
     if (json_get_bool(item->wanted, "sealed") && !json_get_bool(item->info, "config.sealed"))
-        api_check(
-            put_stream(item, "UPDATE", json_set(stream_unsealed(item->wanted), "sealed", SLICE_LIT("true"))),
-            what);
+        api_check(put_stream(item, "UPDATE",
+                             json_set(stream_before_seal(item->wanted), "sealed", SLICE_LIT("true"))),
+                  what);
     else if (!creates)
         api_check(put_stream(item, "UPDATE", item->wanted), what);
-    if (copies_adopts(json_get(item->info, "config"), item->wanted))
+    if (copies_promotion_needs_adopt(json_get(item->info, "config"), item->wanted))
         (void)adopt_entries(item->stream);
 }
 
@@ -158,9 +159,9 @@ static void warn_of_risks(const struct item *item)
     risks_warn(&item->risks, item_title(item));
 }
 
-/* Fails if someone has changed an item's configuration during the question. Returns whether the steps would
- * now destroy more than the user has confirmed. */
-static bool needs_another_question(struct item *steps)
+/* Fails if another client has changed an item's configuration while the user was prompted. Returns whether
+ * the steps would now destroy more than the user has confirmed. */
+static bool needs_another_confirmation(struct item *steps)
 {
     bool grown = false;
     for (struct item *step = steps; step != NULL; step = step->next_step) {
@@ -169,7 +170,7 @@ static bool needs_another_question(struct item *steps)
         const bool is_consumer = step->kind == ITEM_CONSUMER;
         const slice info = api_check_unchanged(step->stream, is_consumer ? step->name : NULL,
                                                json_get(step->info, "config"));
-        grown = (!step->partial && declared_judge_again(step, info)) || grown;
+        grown = (!step->partial && declared_risks_have_grown(step, info)) || grown;
     }
     return grown;
 }
@@ -194,14 +195,14 @@ static void confirm_risks(struct item *steps)
             kinds |= step->risks.kinds;
             risky += step->risks.kinds != 0;
         }
-        if (!risks_need_question(kinds, RISKS_STOP | 1U << RISK_SEALS)) {
+        if (!risks_need_confirmation(kinds, RISKS_STOP | 1U << RISK_SEALS)) {
             for_each(steps, warn_of_risks);
             return;
         }
         for_each(steps, show_risks);
         question_confirm("apply %s, with the %s above", operand_count() == 1 ? operand(0) : "the files",
                          risky == 1 ? "change" : "changes");
-    } while (needs_another_question(steps));
+    } while (needs_another_confirmation(steps));
 }
 
 /* Prints the items that no file declares, and returns their number. Ephemeral consumers and the streams of

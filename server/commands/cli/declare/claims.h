@@ -6,8 +6,8 @@
 
 #include "server/commands/cli/cli.h"
 
-/* Returns a number of messages that the durable consumers in this array of infos need at least. Only the
- * consumers count whose filters lie within the array `filters`. */
-int64_t claims_at_least(slice consumers, slice filters);
+/* Returns a lower bound of the messages that the durable consumers in this array of infos still need. A
+ * consumer counts only if its filters lie within the array `filters`. */
+int64_t min_awaited_messages(slice consumers, slice filters);
 
 #endif

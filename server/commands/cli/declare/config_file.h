@@ -7,8 +7,8 @@
 #include "server/commands/cli/cli.h"
 
 /* Return the file's configuration, or `otherwise` without the flag. The file may be an asset's whole info.
- * Keys get the API's spelling. An unknown member that asks for nothing is dropped with a warning; any other
- * is left to the server, which may be newer than this program. */
+ * Keys get the API's spelling. An unknown member with a zero or empty value is dropped with a warning; any
+ * other is left to the server, which may be newer than this program. */
 slice config_file_of_stream(slice otherwise);
 /* A file without an ack policy gets that of `otherwise`, because a server would turn acks off. */
 slice config_file_of_consumer(slice otherwise);

@@ -49,7 +49,7 @@ slice copies_request(slice source, const char *verb, slice body)
     return codec_subject_is_destination(subject) ? api_optional(subject, body) : SLICE_EMPTY;
 }
 
-slice copies_origin_config(slice source)
+slice copies_request_origin_config(slice source)
 {
     return json_get(copies_request(source, "STREAM.INFO", SLICE_EMPTY), "config");
 }
@@ -124,7 +124,7 @@ bool copies_has_foreign_subjects(slice config)
     return origin != nullptr && strcmp(origin, own.name) != 0 && !has_transforms(json_get(config, "mirror"));
 }
 
-/* `present` is the array of the origins that the bucket has already. */
+/* Returns the source with the transform that the bucket needs. `present` lists its existing origins. */
 static slice with_transform(struct bucket own, slice source, bool is_mirror, slice present,
                             copies_lookup lookup)
 {
@@ -153,7 +153,7 @@ slice copies_with_transforms(const char *stream, slice before, slice config, cop
     const struct bucket own = bucket_of(slice_str(stream));
     const slice mirror = json_get(config, "mirror"), old_mirror = json_get(before, "mirror");
     struct json_list all = json_list_new();
-    /* A mirror cannot change, so an existing one needs only its filter in the form that it got. */
+    /* A mirror cannot be changed, so an existing one only gets its filter in its original form. */
     if (json_item_count(mirror) > 0 && (old_mirror.len == 0 || json_get(mirror, "filter_subject").len > 0))
         config = json_set(config, "mirror",
                           with_transform(own, mirror, true, cli_format("[%.*s]", CLI_S(old_mirror)), lookup));
@@ -190,7 +190,7 @@ slice copies_with_promoted_subjects(slice before, slice after)
     return json_set(after, "subjects", json_get(bucket_config(own.kind, own.name), "subjects"));
 }
 
-bool copies_adopts(slice before, slice after)
+bool copies_promotion_needs_adopt(slice before, slice after)
 {
     const struct bucket own = bucket_of(json_get_text(before, "name"));
     return copies_has_foreign_subjects(before) && json_get(after, "mirror").len == 0 &&

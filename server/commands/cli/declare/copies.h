@@ -19,7 +19,7 @@ slice copies_request(slice source, const char *verb, slice body);
 /* Returns the configuration of a source's origin, or an empty slice if it is unknown. */
 typedef slice (*copies_lookup)(slice source);
 /* A copies_lookup that asks the server. */
-slice copies_origin_config(slice source);
+slice copies_request_origin_config(slice source);
 /* Returns `config`, which may be partial, with the transforms that the bucket's `stream` needs. An origin
  * with `subject_transforms` stays as it is. So does one that `before` has, because another transform would
  * copy all its messages again. `before` is empty for a creation. */
@@ -32,7 +32,7 @@ slice copies_with_promoted_subjects(slice before, slice after);
 /* Returns whether the configuration is of a bucket's mirror that stores its entries under another bucket's
  * name. The bucket finds them after a promotion only if it adopts them (adopt.h). */
 bool copies_has_foreign_subjects(slice config);
-/* Returns whether the update promotes such a mirror to a bucket that takes writes under its own name. */
-bool copies_adopts(slice before, slice after);
+/* Returns whether the update promotes a mirror with foreign subjects to a bucket under its own name. */
+bool copies_promotion_needs_adopt(slice before, slice after);
 
 #endif

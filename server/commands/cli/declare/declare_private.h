@@ -106,9 +106,9 @@ struct item **declared_read(struct item **end, const char *path);
 /* Compares the declared streams with the server and checks each change. Returns the steps, which `next_step`
  * links. */
 struct item *declared_plan(struct item *streams);
-/* Judges a step's change of an existing stream again by its present info. Returns whether it would now
+/* Assesses the risks of a step again, with the present info of its stream. Returns whether it would now
  * destroy more than the user has confirmed. */
-bool declared_judge_again(struct item *step, slice info);
+bool declared_risks_have_grown(struct item *step, slice info);
 /* Returns the server's streams that the file does not have. Call it after declared_plan. */
 const struct item *declared_omitted(void);
 /* Prints a JSON object in the configuration language. */

@@ -80,7 +80,6 @@ static slice dead_letter_subject(slice config)
     return json_get_text(json_get_key(json_get(config, "metadata"), SLICE_LIT("midge.dead_letter")), "");
 }
 
-/* Returns a pattern for the subjects that a dead-letter subject can give. */
 static slice dead_letter_pattern(slice subject)
 {
     const char *text = cli_str(subject), *key = strstr(text, "{{key}}");
@@ -129,7 +128,7 @@ static bool overlaps(slice pattern, slice subjects)
     return json_item_count(subjects_apart(json_push(SLICE_EMPTY, json_of_text(pattern)), subjects)) == 0;
 }
 
-void mistakes_of_lost_subjects(slice title, slice before, slice after, const struct mistakes_plan *plan)
+void mistakes_of_lost_letters(slice title, slice before, slice after, const struct mistakes_plan *plan)
 {
     const slice kept = json_get(after, "subjects"),
                 lost = subjects_outside(json_get(before, "subjects"), kept);

@@ -21,9 +21,9 @@ struct mistakes_plan {
     bool (*is_stored)(slice subject);
     slice (*config_of)(slice consumer_info); /* Returns the consumer's configuration after the changes. */
 };
-/* Warns of each consumer whose dead letters the stream takes now, and no stream would take afterwards.
- * `plan` is NULL if nothing else changes. It lists all consumers that the user may. */
-void mistakes_of_lost_subjects(slice title, slice before, slice after, const struct mistakes_plan *plan);
+/* Warns of each consumer whose dead letters the stream takes now, and no stream would take afterwards. `plan`
+ * is NULL if nothing else changes. It examines all consumers that the user may list. */
+void mistakes_of_lost_letters(slice title, slice before, slice after, const struct mistakes_plan *plan);
 /* Queries the server whether a stream stores the subject. Returns true if the query fails. */
 bool mistakes_server_stores(slice subject);
 

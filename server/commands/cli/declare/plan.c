@@ -172,8 +172,8 @@ static void note_mistakes(const struct item *s)
         mistakes_of_stream(item_title(s), s->info.len > 0 ? s->changes.before : SLICE_EMPTY,
                            s->changes.after);
     if (s->changes.count > 0 && s->info.len > 0)
-        mistakes_of_lost_subjects(item_title(s), s->changes.before, s->changes.after,
-                                  &(struct mistakes_plan){is_planned_subject, planned_consumer});
+        mistakes_of_lost_letters(item_title(s), s->changes.before, s->changes.after,
+                                 &(struct mistakes_plan){is_planned_subject, planned_consumer});
     note_absent_origins(s);
     for (const struct item *c = s->consumers; c != NULL; c = c->next) {
         created = c->info.len == 0 ? c : created;
@@ -247,12 +247,12 @@ static slice planned_origin(slice source)
     const struct item *s = json_get_text(source, "external.api").len == 0
                                ? names_get(&streams, json_get_text(source, "name"))
                                : NULL;
-    return s == NULL         ? copies_origin_config(source)
+    return s == NULL         ? copies_request_origin_config(source)
            : s->info.len > 0 ? json_get(s->info, "config")
                              : item_new_config(s, s->declared);
 }
 
-bool declared_judge_again(struct item *step, slice info)
+bool declared_risks_have_grown(struct item *step, slice info)
 {
     const struct risks confirmed = step->risks;
     const struct item *stream = names_get(&streams, slice_str(step->stream));

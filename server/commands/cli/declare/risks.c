@@ -83,7 +83,7 @@ static void add_refusal_risks(struct risks *r, const struct config_changes *c, s
                  CLI_S(output_size(bytes)), CLI_S(output_size(most_bytes)));
 }
 
-/* With discard old they take effect at once, also if only the policy changes. */
+/* With discard old, max_msgs and max_bytes remove messages at once, even if only the policy changes. */
 static void add_eviction_risks(struct risks *r, const struct config_changes *c, slice info)
 {
     const long long messages = json_get_int(info, "state.messages"),
@@ -144,7 +144,7 @@ static void add_limit_risks(struct risks *r, const struct config_changes *c, sli
                  messages, CLI_S(output_duration(age)));
     }
     if (is_lowered(c, "max_msgs_per_subject")) {
-        /* It removes the most if one subject has all the messages but one of each other subject. */
+        /* The limit removes the most if one subject has all messages except one for each other subject. */
         const long long least = subjects > 0 && each <= messages / subjects ? messages - each * subjects : 0,
                         at_most = excess(messages, api_sum(subjects > 0 ? subjects - 1 : 0, each));
         add_risk(
@@ -261,7 +261,7 @@ static long long count_unmatched(slice name, int64_t messages, slice filters)
     return left > 0 ? left : 0;
 }
 
-/* Returns at least as many as the origin has messages that match the filters. */
+/* Returns an upper bound of the origin's messages that match the filters. */
 static int64_t count_matching(slice source, slice origin, slice filters)
 {
     const int64_t all = json_get_int(origin, "state.messages");
@@ -297,16 +297,16 @@ static long long count_unclaimed(slice source, slice origin, risks_planned_filte
                                 ? json_get(copies_request(source, "CONSUMER.LIST", SLICE_EMPTY), "consumers")
                                 : SLICE_EMPTY;
     const int64_t messages = json_get_int(origin, "state.messages"),
-                  of_all = filters.len > 0
-                               ? count_unmatched(name, messages, filters)
-                               : remainder_of(messages, claims_at_least(consumers, SLICE_LIT("[\">\"]"))),
+                  of_all =
+                      filters.len > 0
+                          ? count_unmatched(name, messages, filters)
+                          : remainder_of(messages, min_awaited_messages(consumers, SLICE_LIT("[\">\"]"))),
                   of_own = of_all > 0 ? remainder_of(count_matching(source, origin, own),
-                                                     claims_at_least(consumers, own))
+                                                     min_awaited_messages(consumers, own))
                                       : 0;
     return of_own < of_all ? of_own : of_all;
 }
 
-/* Returns whether the stream may hold messages that the source delivers. */
 static bool may_hold_sourced_messages(slice info, slice source, slice origin)
 {
     slice patterns = patterns_of(source, true), subjects = json_get(origin, "config.subjects");
@@ -355,7 +355,7 @@ static bool trims_subjects(slice config)
            !json_get_bool(config, "discard_new_per_subject");
 }
 
-/* Returns whether the stream may remove a copy that no consumer has read, when it has this many. */
+/* Returns whether the stream may remove unread messages once it holds this many messages and bytes. */
 static bool may_drop(slice config, int64_t messages, int64_t bytes)
 {
     return overflows(config, messages, bytes) || trims_subjects(config) ||
@@ -373,8 +373,8 @@ static void add_new_source_risks(struct risks *r, const struct config_changes *c
     slice origin = copies_request(source, "STREAM.INFO", SLICE_EMPTY), name = json_get_text(source, "name");
     bool known = origin.len > 0 && api_error(origin) == 0;
     long long held = json_get_int(info, "state.messages"), offered = json_get_int(origin, "state.messages");
-    /* A limit of size or age is usual for a site that is set up before its link, and discards nothing soon.
-     */
+    /* Only a limit on the count is a risk. One on size or age is usual for a site that is set up before its
+     * link, and discards nothing soon. */
     const bool counts = overflows(c->after, INT64_MAX, 0);
     if (!known && !replaces && api_error(origin) != API_STREAM_NOT_FOUND)
         add_risk(
@@ -474,7 +474,7 @@ static void add_origin_risks(struct risks *r, const struct config_changes *c, sl
     const bool has_foreign = json_get(c->after, "mirror").len == 0 &&
                              copies_has_foreign_subjects(json_get(info, "config")) &&
                              json_get_int(state, "messages") > 0;
-    if (has_foreign && copies_adopts(json_get(info, "config"), c->after))
+    if (has_foreign && copies_promotion_needs_adopt(json_get(info, "config"), c->after))
         add_risk(r, RISK_FINAL,
                  "its %lld entries are written again under its own name, so they get new revisions, and "
                  "their TTLs begin again",
@@ -691,7 +691,7 @@ bool risks_have_grown(const struct risks *confirmed, const struct risks *now, sl
     return true;
 }
 
-bool risks_need_question(unsigned kinds, unsigned stops)
+bool risks_need_confirmation(unsigned kinds, unsigned stops)
 {
     return kinds != 0 && !question_is_skipped() &&
            (question_has_terminal() || (kinds & stops) != 0 || settings_get()->leaves_context);
@@ -699,7 +699,7 @@ bool risks_need_question(unsigned kinds, unsigned stops)
 
 bool risks_confirm(const struct risks *r, const char *verb, slice title, unsigned stops)
 {
-    const bool asks = risks_need_question(r->kinds, stops);
+    const bool asks = risks_need_confirmation(r->kinds, stops);
     if (asks && !question_has_terminal())
         question_confirm("%s %.*s, which %s: %.*s", verb, CLI_S(title), r->headline, CLI_S(effects_line(r)));
     risks_warn(r, title);

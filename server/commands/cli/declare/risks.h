@@ -53,11 +53,11 @@ struct risks risks_of_reset(slice info, slice stream, int64_t seq);
 /* Returns what a release of the consumer's held messages removes. `retention` is empty if it is unknown. */
 struct risks risks_of_release(slice info, slice retention);
 
-/* Returns whether a later judgement has another kind of risk than the confirmed one, or removes over a tenth
- * more messages, and then says so. The margin lets the questions end while messages arrive. */
+/* Returns whether the risks `now` have a kind that the user has not confirmed, or remove over a tenth more
+ * messages, and then says so. The margin lets the prompts end while messages arrive. */
 bool risks_have_grown(const struct risks *confirmed, const struct risks *now, slice title);
 /* Returns whether these kinds of risk need question_confirm. Without a terminal only those in `stops` do. */
-bool risks_need_question(unsigned kinds, unsigned stops);
+bool risks_need_confirmation(unsigned kinds, unsigned stops);
 /* Prints a warning for each effect. `title` is a text such as "stream ORDERS". */
 void risks_warn(const struct risks *, slice title);
 /* Prompts on a terminal. Without one it fails for the kinds in `stops`, and warns of the others. Returns
