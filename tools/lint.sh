@@ -25,15 +25,29 @@ check() {
     printf 'lint: %s, %d s\n' "$name" $((SECONDS - start)) >&2
 }
 
+# Puts a cppcheck that knows C23 on the PATH. Debian's is too old, and ignores --std=c23 without a word. If the system has
+# no newer one, micromamba installs it into the cache.
+find_cppcheck() {
+    local oldest=2.20 version
+    local prefix=$cache/cppcheck-$oldest
+    PATH=$prefix/bin:$PATH
+    version=$(cppcheck --version 2>/dev/null)
+    printf '%s\n' "Cppcheck $oldest" "$version" | sort -VC && return
+    command -v micromamba >/dev/null && micromamba create -qy -p "$prefix" -c conda-forge "cppcheck>=$oldest" && hash -r && return
+    echo "lint: cppcheck $oldest or later is needed; install micromamba, or get it from https://cppcheck.sourceforge.io" >&2
+    return 1
+}
+
 ./build.sh deps lint || exit
 ./build.sh gen || exit # the compile commands, and what sources include
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/midge
 mkdir -p build/lint "$cache/cppcheck"
 if [ "${1:-}" = cppcheck ]; then
+    find_cppcheck || exit
     # run_groups tests a job for NULL before it calls needs_pin, which cppcheck misses.
     # placeholder_make only writes to its argument. With several jobs, the check across files ignores inline suppressions.
     # Its findings do not change the exit status either, so any output is a failure.
-    cppcheck -q --std=c11 --enable=warning,performance,portability --inline-suppr --error-exitcode=1 \
+    cppcheck -q --std=c23 --enable=warning,performance,portability --inline-suppr --error-exitcode=1 \
         --suppress=missingIncludeSystem --cppcheck-build-dir="$cache/cppcheck" -j "$(nproc)" \
         --suppress={nullPointerRedundantCheck,ctunullpointer}:runtime/store/storage.c:345 \
         --suppress=ctuuninitvar:runtime/delivery/withheld.c -I . -I runtime/include -I runtime runtime server 2>&1 |
