@@ -2,6 +2,7 @@
  *
  * main blocks the signals that matter, starts the server on its own threads and then waits for signals. The
  * server asks for its end by one more signal to this thread, so there is one place that waits. */
+#include "base/array.h"
 #include "base/log_fields.h"
 #include "base/arena.h"
 #include "base/config_tree.h"
@@ -197,19 +198,11 @@ static void ask_reload(void *ctx, void (*done)(void *arg, const char *error), vo
 /* Log why, and keep it for who asked. */
 static void reload_failed(struct program *p, slice why)
 {
-    static const char before[] = "Failed to reload server configuration: ";
     server_reload_failed(p->server);
-    size_t len = sizeof before - 1 + why.len;
-    char *text = malloc(len); /* what the file has may be in it, and so a NUL */
-    if (text == NULL) {
-        log_err(p->log, "%sout of memory", before);
-        return;
-    }
-    memcpy(text, before, sizeof before - 1);
-    if (why.len > 0)
-        memcpy(text + sizeof before - 1, why.ptr, why.len);
-    log_text(p->log, LOG_ERR, slice_make(text, len));
-    free(text);
+    SCOPED_OUT text = MUST_OUT; /* The reason may quote the file, and so contain a NUL. */
+    codec_out_put(&text, SLICE_LIT("Failed to reload server configuration: "));
+    codec_out_put(&text, why);
+    log_text(p->log, LOG_ERR, codec_out_slice(&text));
     snprintf(p->reload_error, sizeof p->reload_error, "%.*s", LOG_SLICE(why));
 }
 

@@ -409,8 +409,7 @@ static bool make_host(struct server *s, char *err)
     h->oidc_keys = oidc_service_new(h->env, h->log, evict_withdrawn_keys, h);
     oidc_service_configure(h->oidc_keys, s->options->oidc, s->options->jetstream.store_dir);
     server_take_dial_reports(h, s->options);
-    if (!link_settings_apply(h, s->settings, &s->control))
-        return server_fail(err, "out of memory");
+    link_settings_apply(h, s->settings, &s->control);
     ledger_init(&h->connections, s->options->max_connections);
     atomic_init(&h->settings, s->settings);
     h->per_loop = must_calloc(loops, sizeof *h->per_loop);
@@ -469,7 +468,7 @@ static bool make_monitor(struct server *s, char *err)
                                     .argc = s->config.argc,
                                     .argv = s->config.argv};
     s->host.closed = closed_ring_new(size_clamp(s->options->max_closed_clients));
-    s->monitor = s->host.closed == NULL ? NULL : monitor_new(&config);
+    s->monitor = monitor_new(&config);
     s->user_info.monitor = s->monitor;
     const struct system_config system = {.host = &s->host,
                                          .info = &s->info,

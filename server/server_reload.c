@@ -295,8 +295,7 @@ bool server_reload(struct server *s, struct options *options, char *err)
     atomic_store(&s->host.settings, settings);
     ledger_set_limit(&s->host.connections, options->max_connections);
     server_take_dial_reports(&s->host, options);
-    if (!link_settings_apply(&s->host, settings, &s->control))
-        log_err(server_log(s), "out of memory: connections to other servers keep their old settings");
+    link_settings_apply(&s->host, settings, &s->control);
     oidc_service_configure(s->host.oidc_keys, options->oidc, options->jetstream.store_dir);
     imports_publish(&s->imports, accounts, s->host.loops);
     jwt_accounts_commit(s->jwt_accounts, jwt_accounts);

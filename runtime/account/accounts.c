@@ -84,11 +84,6 @@ static bool fail(struct builder *b, const char *before, slice name, const char *
     return false;
 }
 
-static bool no_memory(struct builder *b)
-{
-    return fail(b, "out of memory", SLICE_EMPTY, "");
-}
-
 static uint64_t random64(const struct builder *b)
 {
     uint64_t v;
@@ -150,15 +145,13 @@ static bool add_accounts(struct builder *b)
     struct accounts *t = b->t;
     slice system = cfg->system_account.len > 0 ? cfg->system_account : SLICE_LIT(ACCOUNT_SYSTEM);
     size_t max = cfg->account_count + 3; /* $G, $SYS, and one behind the last */
-    t->accounts = calloc(max, sizeof(struct account *));
-    t->limits = calloc(max, sizeof(*t->limits));
-    t->jetstream = calloc(max, sizeof(*t->jetstream));
-    t->claims = calloc(max, sizeof(struct jwt *));
-    t->rates = calloc(max, sizeof(*t->rates));
+    t->accounts = must_calloc(max, sizeof(struct account *));
+    t->limits = must_calloc(max, sizeof(*t->limits));
+    t->jetstream = must_calloc(max, sizeof(*t->jetstream));
+    t->claims = must_calloc(max, sizeof(struct jwt *));
+    t->rates = must_calloc(max, sizeof(*t->rates));
     t->default_rate = cfg->default_rate;
-    if (t->accounts == NULL || t->rates == NULL || t->limits == NULL || t->jetstream == NULL ||
-        t->claims == NULL || !name_index_init(&t->account_index, max, random64(b)))
-        return no_memory(b);
+    name_index_init(&t->account_index, max, random64(b));
     if (!add_account(b, SLICE_LIT(ACCOUNT_GLOBAL), SLICE_EMPTY, &unlimited))
         return false;
     t->jetstream[0] = ACCOUNT_JETSTREAM_UNLIMITED;
@@ -226,9 +219,7 @@ static void bind_streams(struct builder *b, struct share *s, const struct share 
 static struct account_config *all_configs(const struct builder *b)
 {
     const struct accounts_config *cfg = b->cfg;
-    struct account_config *all = calloc(b->t->account_count, sizeof *all);
-    if (all == NULL)
-        return NULL;
+    struct account_config *all = must_calloc(b->t->account_count, sizeof *all);
     if (cfg->account_count > 0)
         memcpy(all + 1, cfg->accounts, cfg->account_count * sizeof *all);
     all[0].stamped = cfg->stamped;
@@ -280,8 +271,6 @@ static bool add_sharing(struct builder *b)
                                     .fault = sharing_fault,
                                     .ctx = b};
     b->err[0] = '\0';
-    if (all == NULL)
-        return no_memory(b);
     hold_sharing(b, &config);
     bool reused = t->sharing != NULL;
     if (!reused)
@@ -290,7 +279,7 @@ static bool add_sharing(struct builder *b)
     if (reused)
         return true;
     if (t->sharing == NULL)
-        return b->err[0] != '\0' ? false : no_memory(b);
+        return b->err[0] == '\0' && fail(b, "out of memory", SLICE_EMPTY, "");
     for (size_t i = 0; i < t->account_count; i++) {
         struct share *s = &t->sharing->shares[i];
         s->account = t->accounts[i];
@@ -313,13 +302,10 @@ static struct permissions *permissions_for(struct builder *b, const struct permi
     seeded.seed = random64(b);
     struct permissions *p = permissions_new(&seeded, &bad);
     if (p == NULL) {
-        if (bad.len == 0)
-            no_memory(b);
-        else
-            snprintf(b->err, b->err_size,
-                     "invalid permissions for user \"%.*s\": subject \"%.*s\" is not a valid subject",
-                     (int)slice_first(name, 100).len, (const char *)name.ptr, (int)slice_first(bad, 100).len,
-                     (const char *)bad.ptr);
+        snprintf(b->err, b->err_size,
+                 "invalid permissions for user \"%.*s\": subject \"%.*s\" is not a valid subject",
+                 (int)slice_first(name, 100).len, (const char *)name.ptr, (int)slice_first(bad, 100).len,
+                 (const char *)bad.ptr);
         return NULL;
     }
     b->recent[b->recent_next].cfg = cfg;
@@ -336,10 +322,6 @@ static struct permissions *permissions_with_service(struct builder *b, const str
     if (cfg != NULL)
         all = *cfg;
     void *deny = callout_restrict(&all, role);
-    if (deny == NULL) {
-        no_memory(b);
-        return NULL;
-    }
     unsigned place = b->recent_next;
     struct permissions *p = permissions_for(b, &all, name);
     b->recent[place].cfg = NULL; /* `all` goes now */
@@ -358,9 +340,7 @@ static bool add_callout_defaults(struct builder *b)
     struct accounts *t = b->t;
     if (t->callout == NULL)
         return true;
-    t->callout_defaults = calloc(t->account_count, sizeof(struct permissions *));
-    if (t->callout_defaults == NULL)
-        return no_memory(b);
+    t->callout_defaults = must_calloc(t->account_count, sizeof(struct permissions *));
     for (size_t i = 0; i < t->account_count; i++) {
         const struct account *a = t->accounts[i];
         const struct permissions_config *cfg = i == 0 ? b->cfg->default_permissions : NULL;
@@ -475,10 +455,9 @@ static bool add_users(struct builder *b)
 {
     const struct accounts_config *cfg = b->cfg;
     struct accounts *t = b->t;
-    t->users = calloc(cfg->user_count + 1, sizeof(*t->users));
-    if (t->users == NULL || !name_index_init(&t->user_index, cfg->user_count + 1, random64(b)) ||
-        !name_index_init(&t->nkey_index, cfg->user_count, random64(b)))
-        return no_memory(b);
+    t->users = must_calloc(cfg->user_count + 1, sizeof(*t->users));
+    name_index_init(&t->user_index, cfg->user_count + 1, random64(b));
+    name_index_init(&t->nkey_index, cfg->user_count, random64(b));
     for (size_t i = 0; i < cfg->user_count; i++) {
         if (!add_user(b, &cfg->users[i]))
             return false;
@@ -499,13 +478,10 @@ struct accounts *accounts_new(const struct accounts_config *cfg, struct accounts
     t->trust = cfg->trust == NULL ? NULL : trust_ref(cfg->trust);
     t->callout = cfg->callout == NULL ? NULL : callout_copy(cfg->callout);
     t->oidc = cfg->oidc;
-    t->bytes = cfg->callout != NULL && t->callout == NULL ? NULL : malloc(bytes_needed(cfg));
+    t->bytes = must_malloc(bytes_needed(cfg));
     t->refused = cfg->refused;
     t->proxies = proxies_new(cfg->proxies, cfg->proxy_count, cfg->refused);
-    if (t->bytes == NULL || t->proxies == NULL)
-        no_memory(&b);
-    if (t->bytes == NULL || t->proxies == NULL || !add_accounts(&b) || !add_sharing(&b) || !add_users(&b) ||
-        !add_callout_defaults(&b)) {
+    if (!add_accounts(&b) || !add_sharing(&b) || !add_users(&b) || !add_callout_defaults(&b)) {
         accounts_free(t, r);
         return NULL;
     }

@@ -488,13 +488,12 @@ static enum auth_verdict by_bearer(struct auth *a, const struct accounts *t, con
     return a->verdict;
 }
 
-/* Returns false on allocation failure, and with the token's reason set if a claim does not fit. */
+/* Returns false if a claim does not fit, with the token's reason set, and if the token's arena has failed. */
 static bool compile_permissions(struct auth *a, const struct oidc_rule *rule,
                                 const struct oidc_issuer *issuer, enum callout_role role,
                                 struct permissions **out)
 {
     struct permissions_config config = {};
-    slice invalid = SLICE_EMPTY;
     const bool has_rules = rule->user.permissions != NULL || rule->adds_up;
     *out = NULL;
     if (!has_rules && role == CALLOUT_ELSEWHERE)
@@ -503,9 +502,8 @@ static bool compile_permissions(struct auth *a, const struct oidc_rule *rule,
         return false;
     config.seed = a->request->seed;
     void *deny = callout_restrict(&config, role);
-    *out = deny == NULL ? NULL : permissions_new(&config, &invalid);
+    *out = permissions_new(&config, NULL);
     free(deny);
-    a->no_memory |= *out == NULL && invalid.len == 0;
     return *out != NULL || oidc_token_refuse(a->bearer, "its permissions cannot be compiled");
 }
 

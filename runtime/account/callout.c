@@ -18,9 +18,7 @@ struct callout_config *callout_copy(const struct callout_config *c)
     size_t lists = c->user_count + c->account_count, text = c->issuer.len + c->account.len + c->xkey.len;
     for (size_t i = 0; i < lists; i++)
         text += i < c->user_count ? c->users[i].len : c->accounts[i - c->user_count].len;
-    struct callout_config *copy = malloc(sizeof *copy + lists * sizeof(slice) + text);
-    if (copy == NULL)
-        return NULL;
+    struct callout_config *copy = must_malloc(sizeof *copy + lists * sizeof(slice) + text);
     slice *items = (slice *)(copy + 1);
     uint8_t *at = (uint8_t *)(items + lists);
     *copy = *c;
@@ -104,8 +102,8 @@ void *callout_restrict(struct permissions_config *config, enum callout_role role
     struct permission_list *lists[] = {&config->publish.deny, &config->subscribe.deny};
     const size_t added[] = {role == CALLOUT_GUEST ? 2 : role == CALLOUT_SERVICE,
                             role == CALLOUT_GUEST ? 2 : 0};
-    struct permission_entry *all = calloc(lists[0]->count + lists[1]->count + 4, sizeof *all), *at = all;
-    for (size_t i = 0; all != NULL && i < 2; i++) {
+    struct permission_entry *all = must_calloc(lists[0]->count + lists[1]->count + 4, sizeof *all), *at = all;
+    for (size_t i = 0; i < 2; i++) {
         for (size_t k = 0; k < lists[i]->count + added[i]; k++)
             at[k] = k < lists[i]->count ? lists[i]->items[k] : reserved[k - lists[i]->count];
         *lists[i] = (struct permission_list){at, lists[i]->count + added[i]};

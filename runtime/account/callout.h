@@ -32,7 +32,7 @@ struct callout_config {
     size_t account_count;
 };
 
-/* Returns a deep copy in one allocation, which the caller frees, or NULL on allocation failure. */
+/* Returns a deep copy in one allocation, which the caller frees. */
 struct callout_config *callout_copy(const struct callout_config *c);
 
 /* Returns whether a login must go to a callout service, and stores that service's configuration in *out.
@@ -45,7 +45,7 @@ bool callout_applies(const struct accounts *t, const struct account *bound, slic
 bool callout_is_service(const struct accounts *t, const struct account *bound, slice name);
 
 /* Adds the deny entries of the role to *config. Returns the memory that the lists then point into, which the
- * caller frees, or NULL on allocation failure. */
+ * caller frees. */
 void *callout_restrict(struct permissions_config *config, enum callout_role role);
 
 /* Returns the algorithm with which the server signs its requests to this service. A service that shows no

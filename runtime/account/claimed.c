@@ -2,6 +2,7 @@
 
 #include "account/account_hashes.h"
 #include "account/grants.h"
+#include "base/must.h"
 #include "identity/stamp_tags.h"
 #include <midge/subject.h>
 #include <stdio.h>
@@ -334,9 +335,7 @@ struct permissions *claimed_permissions(const struct claim_permissions *p, enum 
     *none = !claimed_has_rules(p) && role == CALLOUT_ELSEWHERE;
     if (*none)
         return NULL;
-    struct permission_entry *items = calloc(count_rules(p) + 1, sizeof *items), *room = items;
-    if (items == NULL)
-        return NULL;
+    struct permission_entry *items = must_calloc(count_rules(p) + 1, sizeof *items), *room = items;
     struct permissions_config config = {.seed = seed, .responses = p->has_responses};
     config.publish = rules_of(&p->publish, &room);
     config.subscribe = rules_of(&p->subscribe, &room);
@@ -344,7 +343,7 @@ struct permissions *claimed_permissions(const struct claim_permissions *p, enum 
     config.max_responses = p->responses.max;
     config.response_ns = p->responses.ttl;
     void *deny = callout_restrict(&config, role);
-    struct permissions *made = deny == NULL ? NULL : permissions_new(&config, NULL);
+    struct permissions *made = permissions_new(&config, NULL);
     free(deny);
     free(items);
     return made;

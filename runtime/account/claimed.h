@@ -30,8 +30,7 @@ bool claimed_account(struct claimed_world *w, struct jwt *t, struct account_conf
 bool claimed_mappings_check(const struct jwt *t, char err[MAPPING_ERROR_MAX]);
 
 /* Compiles the permissions of a JWT or a scope template. Returns NULL and sets *none if there are no rules,
- * so that everything is allowed. NULL without *none means an invalid rule or an allocation failure. `seed` is
- * random. */
+ * so that everything is allowed. NULL without *none means an invalid rule. `seed` is random. */
 struct permissions *claimed_permissions(const struct claim_permissions *p, enum callout_role role,
                                         uint64_t seed, bool *none);
 /* Returns the role of the account's user with this key, which is empty for one that a service has admitted.

@@ -1,6 +1,8 @@
 /* Subject mappings of an account. */
 #include "account/mapping.h"
 
+#include "base/array.h"
+#include "base/must.h"
 #include "interest/transform.h"
 #include <midge/quote.h>
 #include <midge/subject.h>
@@ -85,17 +87,9 @@ static int by_weight(const void *a, const void *b)
 /* Returns a transform that maps the source to itself, for the weight that the destinations leave over. */
 static struct transform *identity_transform(slice source, char *err, size_t err_size)
 {
-    size_t room = source.len * 12; /* a `*` becomes `$` and a number */
-    uint8_t *text = malloc(room);
-    if (text == NULL) {
-        fail(err, err_size, "out of memory");
-        return NULL;
-    }
-    struct codec_out out = codec_out_on(text, room);
+    SCOPED_OUT out = MUST_OUT;
     transform_markers(source, &out);
-    struct transform *t = transform_new(source, codec_out_slice(&out), TRANSFORM_ANY, err, err_size);
-    free(text);
-    return t;
+    return transform_new(source, codec_out_slice(&out), TRANSFORM_ANY, err, err_size);
 }
 
 static bool has_cluster(const struct mapping_config *c, slice cluster)
@@ -113,9 +107,7 @@ static bool build(struct mapping *m, const struct mapping_config *c, slice clust
     int sum = 0;
     if (!has_cluster(c, cluster))
         cluster = SLICE_EMPTY;
-    m->to = calloc(c->count + 1, sizeof *m->to);
-    if (m->to == NULL)
-        return fail(err, err_size, "out of memory");
+    m->to = must_calloc(c->count + 1, sizeof *m->to);
     for (size_t i = 0; i < c->count; i++) {
         const struct mapping_destination *d = &c->destinations[i];
         if (!slice_eq(d->cluster, cluster))
@@ -165,11 +157,7 @@ struct account_mappings *account_mappings_new(const struct mapping_config *list,
     size_t bytes = 0;
     for (size_t i = 0; i < count; i++)
         bytes += list[i].source.len;
-    struct account_mappings *all = calloc(1, sizeof *all + count * sizeof all->list[0] + bytes);
-    if (all == NULL) {
-        fail(err, err_size, "out of memory");
-        return NULL;
-    }
+    struct account_mappings *all = must_calloc(1, sizeof *all + count * sizeof all->list[0] + bytes);
     uint8_t *text = (uint8_t *)&all->list[count];
     for (size_t i = 0; i < count; i++) {
         struct mapping *m = slot_for_source(all, list[i].source);

@@ -3,6 +3,7 @@
 #ifndef ACCOUNT_NAME_INDEX_PRIVATE_H
 #define ACCOUNT_NAME_INDEX_PRIVATE_H
 
+#include "base/must.h"
 #include "base/table.h"
 
 #include <assert.h>
@@ -19,12 +20,11 @@ struct name_index {
     size_t cap;
 };
 
-/* Makes room for so many names. Returns false on allocation failure. */
-static inline bool name_index_init(struct name_index *ix, size_t names, uint64_t seed)
+/* Makes room for so many names. */
+static inline void name_index_init(struct name_index *ix, size_t names, uint64_t seed)
 {
     *ix = (struct name_index){
-        .table = {.seed = seed}, .entry = calloc(names + 1, sizeof(*ix->entry)), .cap = names};
-    return ix->entry != NULL;
+        .table = {.seed = seed}, .entry = must_calloc(names + 1, sizeof(*ix->entry)), .cap = names};
 }
 
 /* Frees the index, which may be a zeroed one. */

@@ -90,63 +90,42 @@ static bool compile_rules(const struct permission_rules *rules, struct compiled_
 
 /* ---- as text ---- */
 
-static bool grow_text(struct codec_out *out, size_t need)
-{
-    size_t cap = need * 2;
-    uint8_t *grown = need > SIZE_MAX / 2 ? NULL : realloc(out->ptr, cap);
-    if (grown == NULL)
-        return false;
-    out->ptr = grown;
-    out->cap = cap;
-    return true;
-}
-
-/* These return false if an allocation of their own fails. */
-static bool put_entry(struct codec_json_writer *w, const struct permission_entry *e)
+static void put_entry(struct codec_json_writer *w, const struct permission_entry *e)
 {
     if (e->queue.len == 0) {
         codec_json_string(w, e->subject);
-        return true;
+        return;
     }
-    SCOPED_OUT both = {.grow = grow_text};
-    codec_out_put(&both, e->subject);
-    codec_out_byte(&both, ' ');
-    codec_out_put(&both, e->queue);
-    bool ok = codec_out_ok(&both);
-    codec_json_string(w, ok ? codec_out_slice(&both) : SLICE_EMPTY);
-    return ok;
+    SCOPED_OUT both = MUST_JOIN(e->subject, SLICE_LIT(" "), e->queue);
+    codec_json_string(w, codec_out_slice(&both));
 }
 
-static bool put_list(struct codec_json_writer *w, slice key, const struct permission_list *list)
+static void put_list(struct codec_json_writer *w, slice key, const struct permission_list *list)
 {
-    bool ok = true;
     if (list->count == 0)
-        return true;
+        return;
     codec_json_key(w, key);
     codec_json_array(w);
     for (size_t i = 0; i < list->count; i++)
-        ok = put_entry(w, &list->items[i]) && ok;
+        put_entry(w, &list->items[i]);
     codec_json_array_end(w);
-    return ok;
 }
 
-static bool put_rules(struct codec_json_writer *w, slice key, const struct permission_rules *rules)
+static void put_rules(struct codec_json_writer *w, slice key, const struct permission_rules *rules)
 {
     codec_json_key(w, key);
     codec_json_object(w);
-    bool ok = put_list(w, SLICE_LIT("allow"), &rules->allow) && put_list(w, SLICE_LIT("deny"), &rules->deny);
+    put_list(w, SLICE_LIT("allow"), &rules->allow);
+    put_list(w, SLICE_LIT("deny"), &rules->deny);
     codec_json_object_end(w);
-    return ok;
 }
 
-/* false when out of memory. */
-static bool write_json(struct permissions *p, const struct permissions_config *cfg)
+static void write_json(struct permissions *p, const struct permissions_config *cfg)
 {
-    p->json.grow = grow_text;
     struct codec_json_writer w = codec_json_writer_on(&p->json);
     codec_json_object(&w);
-    bool ok = put_rules(&w, SLICE_LIT("publish"), &cfg->publish) &&
-              put_rules(&w, SLICE_LIT("subscribe"), &cfg->subscribe);
+    put_rules(&w, SLICE_LIT("publish"), &cfg->publish);
+    put_rules(&w, SLICE_LIT("subscribe"), &cfg->subscribe);
     if (p->responses) {
         codec_json_key(&w, SLICE_LIT("responses"));
         codec_json_object(&w);
@@ -155,7 +134,6 @@ static bool write_json(struct permissions *p, const struct permissions_config *c
         codec_json_object_end(&w);
     }
     codec_json_object_end(&w);
-    return ok && codec_out_ok(&p->json);
 }
 
 slice permissions_json(const struct permissions *p)
@@ -163,12 +141,10 @@ slice permissions_json(const struct permissions *p)
     return codec_out_slice(&p->json);
 }
 
-/* Returns false on allocation failure. */
-static bool find_inbox_prefix(struct permissions *p, const struct permission_list *allow)
+static void find_inbox_prefix(struct permissions *p, const struct permission_list *allow)
 {
-    p->inbox_prefix.grow = grow_text;
     if (permissions_receive(p, SLICE_LIT("_INBOX.*.*"), SLICE_EMPTY))
-        return true;
+        return;
     for (size_t i = 0; i < allow->count && p->inbox_prefix.len == 0; i++) {
         const slice subject = allow->items[i].subject;
         if (slice_starts(subject, SLICE_LIT("_INBOX")) && allow->items[i].queue.len == 0 &&
@@ -176,7 +152,6 @@ static bool find_inbox_prefix(struct permissions *p, const struct permission_lis
             codec_subject_is_literal(slice_first(subject, subject.len - 2)))
             codec_out_put(&p->inbox_prefix, slice_first(subject, subject.len - 2));
     }
-    return codec_out_ok(&p->inbox_prefix);
 }
 
 slice permissions_inbox_prefix(const struct permissions *p)
@@ -246,14 +221,15 @@ struct permissions *permissions_new(const struct permissions_config *cfg, slice 
     shown.subscribe = spelled_out(cfg->subscribe);
     struct permission_rules publish = shown.publish, subscribe = shown.subscribe;
     publish.restricted = publish.restricted || cfg->responses;
-    p->read_rules.grow = grow_text;
-    read_rules_write(&p->read_rules, &subscribe);
     if (!compile_rules(&publish, &p->publish, bad) || !compile_rules(&subscribe, &p->subscribe, bad) ||
-        (cfg->replies.count > 0 && !compile_list(&cfg->replies, &p->replies, bad)) ||
-        !find_inbox_prefix(p, &subscribe.allow) || !write_json(p, &shown) || !codec_out_ok(&p->read_rules)) {
+        (cfg->replies.count > 0 && !compile_list(&cfg->replies, &p->replies, bad))) {
         permissions_unref(p);
         return NULL;
     }
+    p->read_rules = p->inbox_prefix = p->json = MUST_OUT;
+    read_rules_write(&p->read_rules, &subscribe);
+    find_inbox_prefix(p, &subscribe.allow);
+    write_json(p, &shown);
     const slice shared = SLICE_LIT("_INBOX.>");
     compile_part(&subscribe.allow, is_own_inbox, false, &p->own_inboxes);
     p->has_grants = cfg->has_grants;

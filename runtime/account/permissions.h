@@ -57,9 +57,8 @@ struct permissions_config {
 
 struct permissions;
 
-/* Compiles; the configuration is not needed afterwards. One reference is the caller's. NULL when out of
- * memory or when an entry is no valid subject (*bad is then that entry's subject or queue; it may be NULL).
- */
+/* Compiles the configuration, which is not needed afterwards. One reference is the caller's. Returns NULL if
+ * an entry is invalid, and sets *bad to its subject or queue. `bad` may be NULL. */
 struct permissions *permissions_new(const struct permissions_config *cfg, slice *bad);
 
 /* [any] */

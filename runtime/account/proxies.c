@@ -1,5 +1,6 @@
 #include "account/proxies.h"
 
+#include "base/must.h"
 #include "identity/nkey.h"
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -18,9 +19,7 @@ struct proxies {
 
 struct proxies *proxies_new(const slice *keys, size_t count, unsigned refused)
 {
-    struct proxies *p = calloc(1, sizeof *p + count * sizeof p->keys[0]);
-    if (p == NULL)
-        return NULL;
+    struct proxies *p = must_calloc(1, sizeof *p + count * sizeof p->keys[0]);
     atomic_init(&p->refs, 1);
     for (size_t i = 0; i < count; i++) {
         struct proxy_key *k = &p->keys[p->count];

@@ -12,8 +12,8 @@
 
 struct proxies;
 
-/* Returns a set of public nkeys of any kind, or NULL on allocation failure. Invalid keys are skipped.
- * A key whose algorithm is in the set `refused` (identity/jwt.h) counts, but is not trusted. */
+/* Returns a set of public nkeys of any kind. Invalid keys are skipped. A key whose algorithm is in the set
+ * `refused` (identity/jwt.h) counts, but is not trusted. */
 struct proxies *proxies_new(const slice *keys, size_t count, unsigned refused);
 struct proxies *proxies_ref(struct proxies *p);
 void proxies_unref(struct proxies *p); /* NULL is fine */

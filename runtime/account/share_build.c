@@ -265,9 +265,7 @@ static bool map_subjects(struct builder *b, struct route *r, char *err)
 
 static struct stream_import *new_stream(const struct route *r, bool allow_trace)
 {
-    struct stream_import *im = calloc(1, sizeof *im + r->from.len + r->to.len);
-    if (im == NULL)
-        return NULL;
+    struct stream_import *im = must_calloc(1, sizeof *im + r->from.len + r->to.len);
     memcpy(im->bytes, r->from.ptr, r->from.len);
     memcpy(im->bytes + r->from.len, r->to.ptr, r->to.len);
     atomic_init(&im->refs, 1);
@@ -580,8 +578,9 @@ static void build(struct builder *b)
     struct sharing *t = b->table;
     t->shares = arena_array(b->arena, b->cfg->count, sizeof *t->shares);
     b->visited = arena_array(b->arena, b->cfg->count, sizeof *b->visited);
-    if (arena_failed(b->arena) || !name_index_init(&b->names, b->cfg->count, b->cfg->seed))
+    if (arena_failed(b->arena))
         return;
+    name_index_init(&b->names, b->cfg->count, b->cfg->seed);
     for (; t->count < b->cfg->count; t->count++) {
         if (!allocate_share(b, &t->shares[t->count], &b->cfg->accounts[t->count]))
             return;

@@ -46,3 +46,11 @@ bool array_must_grow_out(struct codec_out *out, size_t needed)
     ARRAY_MUST_RESERVE(out->ptr, out->cap, needed, FIRST_BYTES);
     return true;
 }
+
+struct codec_out array_must_join(const slice *parts, size_t count)
+{
+    struct codec_out out = MUST_OUT;
+    for (size_t i = 0; i < count; i++)
+        codec_out_put(&out, parts[i]);
+    return out;
+}

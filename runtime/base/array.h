@@ -20,7 +20,6 @@ void *array_must_grow(void *items, size_t *cap, size_t needed, size_t item_size,
 /* Makes room for `needed` items in all. An empty array gets at least `first_cap`. Yields false, and changes
  * nothing, on allocation failure or if the size overflows. It evaluates its arguments more than
  * once, so `needed` must not depend on `cap`. */
-/* NOLINTBEGIN(bugprone-sizeof-expression): the items may be pointers. */
 #define ARRAY_RESERVE(items, cap, needed, first_cap) \
     ((needed) <= (cap) ||                            \
      ((items) = array_grow((items), &(cap), (needed), sizeof *(items), (first_cap)), (needed) <= (cap)))
@@ -28,7 +27,6 @@ void *array_must_grow(void *items, size_t *cap, size_t needed, size_t item_size,
 #define ARRAY_MUST_RESERVE(items, cap, needed, first_cap) \
     ((void)((needed) <= (cap) ||                          \
             ((items) = array_must_grow((items), &(cap), (needed), sizeof *(items), (first_cap)))))
-/* NOLINTEND(bugprone-sizeof-expression) */
 
 /* Makes room for `needed` bytes in an output buffer on the heap. It serves as the `grow` callback of a struct
  * codec_out, whose owner frees `ptr`. Returns false on failure. */
@@ -39,6 +37,9 @@ bool array_must_grow_out(struct codec_out *, size_t needed);
 /* An empty buffer for a subject, a header or metadata, which always grows. codec_out_ok is false for it only
  * after an encoder has refused its input, as the writers of headers and of JSON can. */
 #define MUST_OUT ((struct codec_out){.grow = array_must_grow_out})
+struct codec_out array_must_join(const slice *parts, size_t count);
+/* A MUST_OUT that holds these slices, one after the other. */
+#define MUST_JOIN(...) array_must_join((const slice[]){__VA_ARGS__}, countof(((const slice[]){__VA_ARGS__})))
 
 static inline void array_free_out(const struct codec_out *out)
 {

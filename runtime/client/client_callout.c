@@ -475,14 +475,10 @@ static struct callout *new_callout(const struct callout_guest *g, const struct c
                     nkey_unsupported(NKEY_X_WING) != NULL ? nkey_unsupported(NKEY_X_WING) : "out of memory");
         return NULL;
     }
-    struct callout *q = all->closed ? NULL : must_calloc(1, sizeof *q);
-    struct callout_config *copy = q == NULL ? NULL : callout_copy(config);
-    account = copy == NULL ? NULL : account_ref(account);
-    if (account == NULL) {
-        free(copy);
-        free(q);
+    account = all->closed ? NULL : account_ref(account);
+    if (account == NULL)
         return NULL;
-    }
+    struct callout *q = must_calloc(1, sizeof *q);
     const slice claimed = slice_first(g->said->nkey.len > 0 ? g->said->nkey : g->said->user, NKEY_TEXT_MAX);
     q->claimed = must_text(slice_ptr(claimed), claimed.len);
     q->key = key;
@@ -490,7 +486,7 @@ static struct callout *new_callout(const struct callout_guest *g, const struct c
     q->of = all;
     q->host = g->host;
     q->loop = g->loop;
-    q->config = copy;
+    q->config = callout_copy(config);
     q->account = account;
     q->text.grow = array_grow_out;
     q->id = ++all->next_id;

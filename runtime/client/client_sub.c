@@ -161,12 +161,12 @@ struct sub *client_add_sub(struct client *c, slice subject, slice queue, slice s
     struct sub *sub;
     if (!codec_subject_is_subscription(subject) || !may_subscribe(c, &ev))
         return NULL;
-    SCOPED_OUT shared = {.grow = array_grow_out};
+    SCOPED_OUT shared = MUST_OUT;
     if (kind == DELIVERY_MQTT && queue.len > 0) {
         shared_queue_put(&shared, queue, sid); /* the sid holds the filter */
         ev.queue = codec_out_slice(&shared);
     }
-    bool added = codec_out_ok(&shared) && add_sub(c, &ev, kind, flags, max, &sub) == 0;
+    bool added = add_sub(c, &ev, kind, flags, max, &sub) == 0;
     if (added)
         return sub;
     client_log(c, LOG_ERR, "out of memory for a subscription");

@@ -1,4 +1,5 @@
 #include "account/oidc/token.h"
+#include "base/array.h"
 #include "client/client_private.h"
 #include "client/log_peers.h"
 
@@ -12,21 +13,12 @@ void client_log_parts(struct client *c, enum log_level level, const slice *parts
     if (!log_enabled(c->host->log, level))
         return;
     const char *label = c->label;
-    size_t room = strlen(label) + 3;
-    for (size_t i = 0; i < count; i++)
-        room += parts[i].len;
-    uint8_t *text = malloc(room);
-    if (text == NULL)
-        return;
-    struct codec_out out = codec_out_on(text, room);
-    codec_out_put(&out, slice_str(label));
-    codec_out_put(&out, SLICE_LIT(" - "));
+    SCOPED_OUT out = MUST_JOIN(slice_str(label), SLICE_LIT(" - "));
     for (size_t i = 0; i < count; i++)
         codec_out_put(&out, parts[i]);
     slice line = codec_out_slice(&out);
     if (!log_client_repeats(c, level, slice_from(line, strlen(label) + 3)) && client_may_log(c, level))
         log_text(c->host->log, level, line);
-    free(text);
 }
 
 void client_trace_in(struct client *c, const char *verb, slice args)

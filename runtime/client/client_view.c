@@ -36,7 +36,7 @@ static slice user_of(const struct client *c)
 
 static slice keep_tags(struct codec_arena *arena, const struct codec_json_strings *tags)
 {
-    struct codec_out out = {.grow = array_grow_out};
+    SCOPED_OUT out = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&out);
     if (tags->count == 0)
         return SLICE_EMPTY;
@@ -44,9 +44,7 @@ static slice keep_tags(struct codec_arena *arena, const struct codec_json_string
     for (size_t i = 0; i < tags->count; i++)
         codec_json_string(&w, tags->items[i]);
     codec_json_array_end(&w);
-    slice kept = codec_out_ok(&out) ? copy_to_arena(arena, codec_out_slice(&out)) : SLICE_EMPTY;
-    free(out.ptr);
-    return kept;
+    return copy_to_arena(arena, codec_out_slice(&out));
 }
 
 /* Copies the view's strings into `arena`. An arena without room only measures them. */

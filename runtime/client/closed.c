@@ -20,10 +20,7 @@ struct closed_ring *closed_ring_new(size_t max)
     struct closed_ring *r = must_calloc(1, sizeof *r);
     r->max = max;
     r->cap = max < FIRST_CAP ? max : FIRST_CAP;
-    if (r->cap > 0 && (r->views = calloc(r->cap, sizeof *r->views)) == NULL) {
-        free(r);
-        return NULL;
-    }
+    r->views = must_calloc(r->cap, sizeof *r->views);
     pthread_mutex_init(&r->lock, NULL);
     return r;
 }

@@ -14,7 +14,7 @@
 
 struct closed_ring;
 
-/* NULL when out of memory. max may be 0: nothing is kept. */
+/* `max` may be 0, and the ring then keeps nothing. */
 struct closed_ring *closed_ring_new(size_t max);
 void closed_ring_free(struct closed_ring *r); /* NULL is allowed */
 

@@ -99,13 +99,13 @@ static void publish_local_metric(struct delivery *d, const struct latency *l, co
 {
     int64_t came = env_mono_ns(d->host->env), elapsed = came - l->began;
     struct client_info info = {.rtt = 0};
-    SCOPED_OUT who = {.grow = array_grow_out};
+    SCOPED_OUT who = MUST_OUT;
     if (responder->client != NULL) {
         struct codec_json_writer w = codec_json_writer_on(&who);
         import_describe_client(d, responder->client, true, &info);
         codec_json_write(&w, &client_info_table, &info);
     }
-    m->responder = codec_out_ok(&who) ? codec_out_slice(&who) : SLICE_EMPTY;
+    m->responder = codec_out_slice(&who);
     m->service = elapsed > info.rtt ? elapsed - info.rtt : 0;
     m->system = info.rtt > 0 ? env_mono_ns(d->host->env) - came : 0;
     m->total = l->rtt + elapsed + m->system;

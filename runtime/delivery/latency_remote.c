@@ -67,7 +67,7 @@ static void send_service_time(struct delivery *d, const struct origin *from, con
                               slice reply, int64_t elapsed)
 {
     struct account *system = accounts_system(accounts_now(d->host->imports->accounts));
-    SCOPED_OUT who = {.grow = array_grow_out}, json = {.grow = array_grow_out};
+    SCOPED_OUT who = MUST_OUT, json = {.grow = array_grow_out};
     struct codec_json_writer w = codec_json_writer_on(&who);
     struct client_info info;
     char start[TIME_TEXT_MAX], subject[sizeof LATENCY_REMOTE_SUBJECT - 1 + IMPORT_HASH_CHARS];
@@ -86,7 +86,7 @@ static void send_service_time(struct delivery *d, const struct origin *from, con
                                 .total = service + info.rtt}};
     codec_out_put(&to, SLICE_LIT(LATENCY_REMOTE_SUBJECT));
     codec_out_put(&to, slice_make(reply.ptr + REPLY_LEN + 1, IMPORT_HASH_CHARS));
-    if (system != NULL && codec_out_ok(&who) && write_half(&h, &json))
+    if (system != NULL && write_half(&h, &json))
         event_send(d, system, codec_out_slice(&to), &json);
 }
 

@@ -174,7 +174,7 @@ static bool send_traced(struct delivery *d, struct origin *from, struct account 
                         const struct delivery_frame *to, struct message *m)
 {
     struct msg_trace *t = d->trace;
-    SCOPED_OUT hop = {.grow = array_grow_out};
+    SCOPED_OUT hop = MUST_OUT;
     char number[16];
     int len = snprintf(number, sizeof number, "%u", ++t->hops);
     bool sent = false;
@@ -189,7 +189,7 @@ static bool send_traced(struct delivery *d, struct origin *from, struct account 
                     ? "Not delivered because remote does not support message tracing"
                     : "Message delivered but remote does not support message tracing so no trace event "
                       "generated from there";
-    if (codec_out_ok(&hop) && (to->peer->traces || !t->start.only))
+    if ((to->peer->traces || !t->start.only))
         sent = send_hop(d, from, a, to, m, codec_out_slice(&hop));
     if (!sent && error == NULL)
         error = to->peer->kind == DELIVERY_LEAF ? "Not delivered because publish denied for this subject"

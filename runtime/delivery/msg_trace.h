@@ -74,7 +74,8 @@ void msg_trace_egress(struct msg_trace *t, struct delivery *d, uint64_t cid, sli
 /* An event that another loop supplies later, such as the result of storing the message in a stream. The
  * trace is published after all its parts have ended. */
 struct msg_trace_part;
-/* Creates a part during the delivery. Returns NULL on allocation failure; the trace then lacks that event. */
+/* Creates a part during the delivery. Returns NULL if the account is gone; the trace then lacks that
+ * event. */
 struct msg_trace_part *msg_trace_part_new(struct msg_trace *t);
 /* Returns whether the message is trace-only and must have no other effect. */
 bool msg_trace_part_only(const struct msg_trace_part *p);

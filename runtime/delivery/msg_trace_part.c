@@ -25,14 +25,11 @@ struct msg_trace_rest {
 
 static struct msg_trace_rest *rest_new(const struct msg_trace_start *start)
 {
-    struct msg_trace_rest *r = calloc(1, sizeof *r + start->dest.len);
-    if (r == NULL)
+    struct account *account = account_ref(start->account);
+    if (account == NULL)
         return NULL;
-    r->account = account_ref(start->account);
-    if (r->account == NULL) {
-        free(r);
-        return NULL;
-    }
+    struct msg_trace_rest *r = must_calloc(1, sizeof *r + start->dest.len);
+    r->account = account;
     atomic_init(&r->missing, 1);
     r->only = start->only;
     r->explains = start->explains;

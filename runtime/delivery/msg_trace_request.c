@@ -1,5 +1,7 @@
 #include "delivery/msg_trace_request.h"
 
+#include "base/must.h"
+
 #include <stdlib.h>
 #include <strings.h>
 
@@ -191,8 +193,8 @@ void msg_trace_put_headers(struct codec_json_writer *w, slice hdr)
     size_t count = 0, i = 0;
     for (size_t at = VERSION_LEN; count < FIELDS_MAX && next_field(hdr, &at, &f);)
         count++;
-    struct field *all = calloc(count + 1, sizeof *all);
-    for (size_t at = VERSION_LEN; all != NULL && i < count && next_field(hdr, &at, &all[i]);)
+    struct field *all = must_calloc(count + 1, sizeof *all);
+    for (size_t at = VERSION_LEN; i < count && next_field(hdr, &at, &all[i]);)
         i++;
     if (i > 0)
         qsort(all, i, sizeof *all, compare);

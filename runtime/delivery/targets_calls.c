@@ -66,7 +66,7 @@ static bool is_listed_call(void *found, struct account *, slice subject)
         return false;
     if (f->copy != NULL) {
         codec_out_put(f->copy, call);
-        f->call = codec_out_ok(f->copy) ? codec_out_slice(f->copy) : SLICE_EMPTY;
+        f->call = codec_out_slice(f->copy);
     }
     return true;
 }
@@ -173,7 +173,7 @@ static bool judge_next(struct targets_check *c, const struct message *m, slice a
 
 bool targets_allow_request(struct targets_check *c, const struct message *m)
 {
-    SCOPED_OUT copy = {.grow = array_grow_out};
+    SCOPED_OUT copy = MUST_OUT;
     struct found f = {.copy = &copy, .with_gets = c->principal->denies_reading && c->leaf_subject.len == 0};
     const slice subject = reply_prefix_strip(m->subject);
     const bool allowed =
@@ -190,10 +190,8 @@ static bool under_a_prefix(const struct targets_check *c, const struct targets_c
 {
     bool allowed = false;
     for (size_t i = 0; !allowed && i < countof(request->prefixes); i++) {
-        SCOPED_OUT pattern = {.grow = array_grow_out};
-        codec_out_put(&pattern, request->prefixes[i]);
-        codec_out_put(&pattern, call);
-        allowed = codec_out_ok(&pattern) && codec_subject_is_valid(codec_out_slice(&pattern)) &&
+        SCOPED_OUT pattern = MUST_JOIN(request->prefixes[i], call);
+        allowed = codec_subject_is_valid(codec_out_slice(&pattern)) &&
                   holds(c->permissions, codec_out_slice(&pattern));
     }
     return allowed;

@@ -200,13 +200,9 @@ struct fabric *fabric_new(const struct fabric_options *o)
     f->listener = net_listener_new(o->params.loops, &handler, f);
     net_listener_guard(f->listener, o->params.guard);
     atomic_init(&f->permissions, route_permissions_new(o->import, o->export));
-    if (atomic_load(&f->permissions) != NULL) {
-        fabric_set_login(f, &o->login);
-        fabric_set_address(f, o->info.host, o->info.port, o->advertised);
-        return f;
-    }
-    fabric_free(f, NULL); /* there are no accounts yet */
-    return NULL;
+    fabric_set_login(f, &o->login);
+    fabric_set_address(f, o->info.host, o->info.port, o->advertised);
+    return f;
 }
 
 int fabric_start(struct fabric *f, const struct client_places *urls)

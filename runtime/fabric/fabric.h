@@ -11,8 +11,7 @@
  * messages to the route's outbox. The first loop dials and keeps the list of known servers. "Online" means
  * that the caller is an online epoch reader (base/epoch.h).
  *
- * The fabric_set functions apply a configuration reload. They copy the strings they are given. Those that
- * return bool return false on allocation failure and leave the setting unchanged.
+ * The fabric_set functions apply a configuration reload. They copy the strings they are given.
  *
  * Tests: scenarios_fabric, test_fabric_sim, test_fabric_times */
 #ifndef FABRIC_FABRIC_H
@@ -55,8 +54,7 @@ struct fabric_options {
     void *linked_ctx;
 };
 
-/* Creates the fabric, which takes ownership of the TLS context even on failure. Returns NULL on allocation
- * failure. */
+/* Creates the fabric, which takes ownership of the TLS context. */
 struct fabric *fabric_new(const struct fabric_options *);
 /* [first loop] Starts listening and dialling. Returns 0 or -errno. It copies `urls`, this server's client
  * URLs. */
@@ -81,7 +79,7 @@ void fabric_set_login(struct fabric *, const struct peer_login *asked);
 void fabric_set_cluster(struct fabric *, slice name);
 
 /* [first loop] Replaces the route permissions, also on open routes. NULL allows all subjects. */
-bool fabric_set_permissions(struct fabric *, const struct codec_permission *import,
+void fabric_set_permissions(struct fabric *, const struct codec_permission *import,
                             const struct codec_permission *export);
 /* [first loop] Changes the compression. Routes that must negotiate it again close and reconnect. */
 void fabric_set_compression(struct fabric *, const struct compression *);

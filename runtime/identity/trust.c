@@ -67,14 +67,9 @@ static void add_operator(struct trust *t, const struct jwt *o)
 struct trust *trust_new(const struct trust_config *cfg, char err[JWT_ERROR_MAX])
 {
     struct trust *t = must_calloc(1, sizeof *t);
-    snprintf(err, JWT_ERROR_MAX, "out of memory");
     atomic_init(&t->refs, 1);
-    t->keys = calloc(count_keys(cfg) + 1, sizeof *t->keys);
-    t->pinned = calloc(cfg->pinned_count + 1, sizeof *t->pinned);
-    if (t->keys == NULL || t->pinned == NULL) {
-        trust_unref(t);
-        return NULL;
-    }
+    t->keys = must_calloc(count_keys(cfg) + 1, sizeof *t->keys);
+    t->pinned = must_calloc(cfg->pinned_count + 1, sizeof *t->pinned);
     for (size_t i = 0; i < cfg->operator_count; i++)
         add_operator(t, cfg->operators[i]);
     for (size_t i = 0; i < cfg->key_count; i++)
@@ -85,9 +80,9 @@ struct trust *trust_new(const struct trust_config *cfg, char err[JWT_ERROR_MAX])
     t->has_pinned_list = cfg->pinned != NULL;
     if (t->has_pinned_list)
         add_pinned(t, cfg->system_account);
-    t->sentinel_text = strndup((const char *)slice_ptr(cfg->sentinel), cfg->sentinel.len);
+    t->sentinel_text = must_text(cfg->sentinel.ptr, cfg->sentinel.len);
     t->sentinel = cfg->sentinel.len == 0 ? NULL : jwt_read_kind(cfg->sentinel, JWT_USER, err);
-    if (t->sentinel_text == NULL || (cfg->sentinel.len > 0 && t->sentinel == NULL)) {
+    if (cfg->sentinel.len > 0 && t->sentinel == NULL) {
         trust_unref(t);
         return NULL;
     }

@@ -1,6 +1,7 @@
 /* Applies a compiled transform to subjects, and reverses it. */
 #include "interest/transform_private.h"
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "interest/token.h"
 #include "base/size.h"
@@ -272,13 +273,7 @@ static slice next_marker(slice *rest)
 
 struct transform *transform_reverse(const struct transform *t, char *err, size_t err_size)
 {
-    size_t size = t->source.len + t->destination.len;
-    uint8_t *room = malloc(size * 2);
-    if (room == NULL) {
-        snprintf(err, err_size, "out of memory");
-        return NULL;
-    }
-    struct codec_out from = codec_out_on(room, size), to = codec_out_on(room + size, size);
+    SCOPED_OUT from = MUST_OUT, to = MUST_OUT;
     slice markers = t->destination, rest = t->source, token;
     transform_pattern(t->destination, &from);
     for (bool first = true; codec_subject_token(&rest, &token); first = false) {
@@ -286,8 +281,5 @@ struct transform *transform_reverse(const struct transform *t, char *err, size_t
             codec_out_byte(&to, '.');
         codec_out_put(&to, token_is_star(token) ? next_marker(&markers) : token);
     }
-    struct transform *reverse =
-        transform_new(codec_out_slice(&from), codec_out_slice(&to), TRANSFORM_ANY, err, err_size);
-    free(room);
-    return reverse;
+    return transform_new(codec_out_slice(&from), codec_out_slice(&to), TRANSFORM_ANY, err, err_size);
 }

@@ -330,18 +330,9 @@ static int note_name(void *ctx, const char *name, bool is_dir)
 {
     struct files_list *l = ctx;
     if (l->count == l->cap) {
-        size_t cap = l->cap == 0 ? 16 : l->cap * 2;
-        l->failed = true;
-        char **names = realloc(l->names, cap * sizeof(char *));
-        if (names == NULL)
-            return 1;
-        l->names = names;
-        bool *dirs = realloc(l->is_dir, cap * sizeof(bool));
-        if (dirs == NULL)
-            return 1;
-        l->is_dir = dirs;
-        l->cap = cap;
-        l->failed = false;
+        l->cap = l->cap == 0 ? 16 : l->cap * 2;
+        l->names = must_realloc(l->names, l->cap * sizeof(char *));
+        l->is_dir = must_realloc(l->is_dir, l->cap * sizeof(bool));
     }
     l->names[l->count] = must_strdup(name);
     l->is_dir[l->count] = is_dir;
@@ -353,8 +344,6 @@ enum store_rc files_list_dir(struct disk *d, const char *dir, struct files_list 
 {
     *l = (struct files_list){0};
     int rc = disk_list(d, dir, note_name, l);
-    if (rc == 0 && l->failed)
-        rc = -ENOMEM;
     if (rc < 0)
         files_free_list(l);
     return files_rc(rc);

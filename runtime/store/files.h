@@ -81,7 +81,6 @@ struct files_list {
     bool *is_dir;
     size_t count;
     size_t cap;
-    bool failed;
 };
 enum store_rc files_list_dir(struct disk *, const char *dir, struct files_list *);
 void files_free_list(struct files_list *);

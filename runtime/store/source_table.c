@@ -95,25 +95,17 @@ static bool has_key(const struct source_table *t, size_t i, const struct source_
 
 struct source_table *source_table_new(const slice *names, size_t count)
 {
-    struct source_table *t = count > SOURCE_MAX ? NULL : must_calloc(1, sizeof *t);
-    if (t == NULL)
+    if (count > SOURCE_MAX)
         return NULL;
-    t->all = calloc(count > 0 ? count : 1, sizeof t->all[0]);
-    t->sorted = calloc(count > 0 ? count : 1, sizeof(struct source *));
-    bool allocated = t->all != NULL && t->sorted != NULL;
-    for (; allocated && t->count < count; t->count++) {
+    struct source_table *t = must_calloc(1, sizeof *t);
+    t->all = must_calloc(count, sizeof t->all[0]);
+    t->sorted = must_calloc(count, sizeof(struct source *));
+    for (; t->count < count; t->count++) {
         struct source *s = &t->all[t->count];
-        s->name = malloc(names[t->count].len + 1);
-        if (s->name == NULL)
-            break;
+        s->name = (uint8_t *)must_text(names[t->count].ptr, names[t->count].len);
         s->name_len = names[t->count].len;
-        memcpy(s->name, slice_ptr(names[t->count]), s->name_len);
         s->key = key_of(name_of(s));
         t->sorted[t->count] = s;
-    }
-    if (!allocated || t->count < count) {
-        source_table_free(t);
-        return NULL;
     }
     qsort(t->sorted, count, sizeof(struct source *), compare_sources);
     return t;

@@ -21,11 +21,10 @@ slice opt_digest(const struct cfg_value *root, struct arena *arena)
     static const char hex[] = "0123456789abcdef";
     unsigned char hash[EVP_MAX_MD_SIZE];
     unsigned len = 0;
-    struct codec_out out = {.grow = array_grow_out};
+    SCOPED_OUT out = {.grow = array_grow_out};
     bool ok = cfg_write_json(root, &out);
     codec_out_byte(&out, '\n');
     ok = ok && codec_out_ok(&out) && EVP_Digest(out.ptr, out.len, hash, &len, EVP_sha256(), NULL) == 1;
-    free(out.ptr);
     char text[7 + 64 + 1] = "sha256:";
     for (unsigned i = 0; ok && i < len; i++) {
         text[7 + 2 * i] = hex[hash[i] >> 4];

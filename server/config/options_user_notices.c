@@ -65,8 +65,7 @@ static void note_user(struct opt_reader *r, const struct user_config *u, bool re
     const bool has_grants = u->permissions->has_grants;
     const char *name = opt_quote(r, u->user.len > 0 ? u->user : u->nkey);
     struct permissions *p = permissions_new(u->permissions, NULL);
-    if (p ==
-        NULL) /* The server reports an invalid entry, or the lack of memory, when it compiles the lists. */
+    if (p == NULL) /* The server reports an invalid entry when it compiles the lists. */
         return;
     if (!has_grants && !h->check_targets && !h->ignore_targets)
         note_replies(r, name, p);

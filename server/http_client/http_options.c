@@ -104,7 +104,7 @@ static bool set_route(struct http_transfer *t)
 static bool append_header_lines(const struct libcurl *curl, struct codec_out *lines, struct curl_slist **list)
 {
     codec_out_byte(lines, '\0');
-    bool ok = codec_out_ok(lines);
+    bool ok = true;
     for (char *line = (char *)lines->ptr, *end; ok && (end = strstr(line, "\r\n")) != NULL; line = end + 2) {
         *end = '\0';
         struct curl_slist *longer = curl->slist_append(*list, line);
@@ -119,7 +119,7 @@ static bool append_header_lines(const struct libcurl *curl, struct codec_out *li
 static bool set_headers(struct http_transfer *t)
 {
     const struct http_request *r = t->request;
-    struct codec_out out = {.grow = array_grow_out};
+    struct codec_out out = MUST_OUT;
     codec_out_put(&out, SLICE_LIT("Host: "));
     http_put_authority(&out, slice_str(t->url->host), t->url->port_given ? t->url->port : 0);
     codec_out_put(&out, SLICE_LIT("\r\nAccept:\r\nExpect:\r\n"));
@@ -140,7 +140,7 @@ static bool set_headers(struct http_transfer *t)
 
 static bool set_proxy_headers(struct http_transfer *t)
 {
-    struct codec_out out = {.grow = array_grow_out};
+    struct codec_out out = MUST_OUT;
     codec_out_put(&out, SLICE_LIT("Proxy-Connection:\r\n"));
     if (t->proxy->has_login)
         http_put_basic(&out, "Proxy-Authorization", http_url_user(t->proxy), http_url_password(t->proxy));

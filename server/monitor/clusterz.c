@@ -185,12 +185,8 @@ static void put_page(struct codec_json_writer *w, const struct clusterz *z)
     const struct survey_list *l = z->list == ACCOUNTS  ? &s->accounts
                                   : z->list == STREAMS ? &s->streams
                                                        : &s->consumers;
-    struct ranked *found = malloc((l->count + 1) * sizeof *found);
+    struct ranked *found = must_malloc((l->count + 1) * sizeof *found);
     size_t count = 0;
-    if (found == NULL) {
-        codec_out_room(w->out, TEXT_MAX + 1); /* Marks the output as failed. */
-        return;
-    }
     for (size_t i = 0; i < l->count; i++) {
         if (matches(z, &l->items[i]))
             found[count++] = (struct ranked){rank_of(&l->items[i], z->order), &l->items[i]};

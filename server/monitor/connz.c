@@ -37,15 +37,13 @@ static void add_closed_connections(struct connz *z)
     size_t count;
     struct closed_ring *ring = z->ask->monitor->config.host->closed;
     struct client_view **all = closed_ring_all(ring, &count);
-    struct client_view **views = realloc(z->views, (z->count + count + 1) * sizeof *views);
-    if (views != NULL)
-        z->views = views;
+    z->views = must_realloc(z->views, (z->count + count + 1) * sizeof(struct client_view *));
     for (size_t i = 0; all != NULL && i < count; i++) {
         struct client_view *v = all[i];
         bool here = z->options.account.len == 0 || slice_eq(v->account, z->options.account);
         here = here && closed_conn_matches(z, v);
         z->total += here;
-        if (here && views != NULL)
+        if (here)
             z->views[z->count++] = v;
         else
             client_view_drop(v);

@@ -169,16 +169,12 @@ static void merge_loop_results(struct gathering *g)
     size_t count = 0;
     for (unsigned i = 0; i < g->count; i++)
         count += g->parts[i].view_count;
-    z->views = malloc((count + 1) * sizeof(struct client_view *));
+    z->views = must_malloc((count + 1) * sizeof(struct client_view *));
     for (unsigned i = 0; i < g->count; i++) {
         struct part *p = &g->parts[i];
         z->total += p->total;
-        for (size_t k = 0; k < p->view_count; k++) {
-            if (z->views != NULL)
-                z->views[z->count++] = p->views[k];
-            else
-                client_view_drop(p->views[k]);
-        }
+        for (size_t k = 0; k < p->view_count; k++)
+            z->views[z->count++] = p->views[k];
         free(p->views);
         picks_free(&p->picks);
     }
@@ -193,11 +189,8 @@ static bool on_step(struct work *w, struct net_loop *l)
         return true;
     }
     if (p->views == NULL)
-        p->views = malloc((p->picks.count + 1) * sizeof(struct client_view *));
-    if (p->views == NULL) { /* On allocation failure this loop contributes no clients. */
-        while (p->copied < p->picks.count)
-            net_conn_unhold(p->picks.items[p->copied++].conn);
-    } else if (p->copied < p->picks.count || p->in_subs) {
+        p->views = must_malloc((p->picks.count + 1) * sizeof(struct client_view *));
+    if (p->copied < p->picks.count || p->in_subs) {
         copy(p);
         return true;
     }

@@ -93,10 +93,8 @@ void connz_add_leafs(struct connz *z)
     size_t count;
     fabric_leaf_views(z->ask->monitor->fabric, o->account,
                       o->subs || o->subs_detail || o->filter_subject.len > 0, &list, &count);
-    struct client_view **views = count == 0 ? NULL : realloc(z->views, (z->count + count) * sizeof *views);
-    if (views != NULL)
-        z->views = views;
-    for (size_t i = 0; views != NULL && i < count; i++) {
+    z->views = must_realloc(z->views, (z->count + count) * sizeof(struct client_view *));
+    for (size_t i = 0; i < count; i++) {
         bool fits = connz_passes_filters(o, list[i].lid, slice_str(list[i].user), SLICE_EMPTY) &&
                     (o->filter_subject.len == 0 || overlaps(&list[i], o->filter_subject));
         struct client_view *v = fits ? view_of(z, &list[i]) : NULL;

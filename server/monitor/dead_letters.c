@@ -1,6 +1,7 @@
 #include "server/monitor/dead_letters.h"
 
 #include "base/arena.h"
+#include "base/must.h"
 #include "jetstream/consumer/dead_copy.h"
 
 #include <math.h>
@@ -134,9 +135,9 @@ void dead_letter_subjects_write(const struct dead_letter_subjects *d, const stru
 {
     const struct js_stream_figures f = js_view_stream_figures(h);
     const struct dead_letter_subjects own = views_of(d, &f);
-    uint64_t *counts = own.count > 0 ? calloc(own.count, sizeof *counts) : NULL;
-    if (counts == NULL)
+    if (own.count == 0)
         return;
+    uint64_t *counts = must_calloc(own.count, sizeof *counts);
     struct store *store = js_view_stream_store(h);
     struct store_state st;
     store_state(store, &st);

@@ -1,5 +1,7 @@
 #include "server/monitor/jsz.h"
 
+#include "base/must.h"
+
 #include <stdlib.h>
 
 /* ---- parts ---- */
@@ -76,18 +78,13 @@ static int by_name(const void *x, const void *y)
     return c != 0 ? c : slice_cmp(a->name, b->name);
 }
 
-/* Returns a malloc'ed array of the stream documents, sorted by account and name. Returns NULL if there are
- * none, or on allocation failure. */
+/* Returns a malloc'ed array of the stream documents, sorted by account and name. */
 static struct jsz_stream **sort_documents(const struct jsz *z, size_t *count)
 {
     *count = 0;
     for (const struct jsz_stream *d = z->documents; d != NULL; d = d->next)
         ++*count;
-    struct jsz_stream **list = *count == 0 ? NULL : malloc(*count * sizeof *list);
-    if (list == NULL) {
-        *count = 0;
-        return NULL;
-    }
+    struct jsz_stream **list = must_malloc(*count * sizeof *list);
     size_t n = 0;
     for (struct jsz_stream *d = z->documents; d != NULL; d = d->next)
         list[n++] = d;

@@ -3,6 +3,7 @@
  * A number of /varz is named by its path, so a member that is added there appears here too. */
 #include "server/monitor/metrics_private.h"
 
+#include "base/must.h"
 #include "jetstream/config/js_time.h"
 
 #include <stdio.h>
@@ -24,11 +25,7 @@ static double number_of(const struct codec_json_token *number)
 static void put_string(const struct metrics *m, const char *name, const char *help,
                        const struct codec_json_token *string, double value)
 {
-    uint8_t *text = malloc(codec_json_decode(string, NULL) + 1);
-    if (text == NULL) {
-        codec_out_room(&m->text->out, TEXT_MAX + 1); /* Marks the output as failed. */
-        return;
-    }
+    uint8_t *text = must_malloc(codec_json_decode(string, NULL) + 1);
     metrics_put_with_value_label(m, name, help, slice_make(text, codec_json_decode(string, text)), value);
     free(text);
 }

@@ -78,9 +78,9 @@ static void write_answer(struct raftz *z)
 {
     struct codec_json_writer *w = &z->ask->json;
     size_t count = list_groups(z, NULL);
-    struct group **list = malloc((count + 1) * sizeof *list);
+    struct group **list = must_malloc((count + 1) * sizeof *list);
     codec_json_object(w);
-    if (list != NULL && count > 0) {
+    if (count > 0) {
         list_groups(z, list);
         qsort(list, count, sizeof *list, by_name);
         codec_json_key(w, z->options.account);

@@ -74,7 +74,7 @@ static void put_detail(struct remote_subs *w, struct list *l, const struct sub *
     codec_json_object(&l->json);
     codec_json_put_string(&l->json, "subject", sub_subject(s));
     put_string_if(&l->json, "qgroup", sub_queue(s));
-    codec_json_put_string(&l->json, "sid", codec_out_ok(&w->sid) ? codec_out_slice(&w->sid) : SLICE_EMPTY);
+    codec_json_put_string(&l->json, "sid", codec_out_slice(&w->sid));
     codec_json_put_uint(&l->json, "msgs", 0);
     codec_json_put_uint(&l->json, "cid", l->connection);
     codec_json_object_end(&l->json);
@@ -197,7 +197,7 @@ static void start_subscription_scan(struct view_request *a)
 {
     struct remote_subs *w = must_malloc(sizeof *w);
     *w = (struct remote_subs){
-        .work = {.step = on_step}, .ask = a, .options = a->view_options, .sid = {.grow = array_grow_out}};
+        .work = {.step = on_step}, .ask = a, .options = a->view_options, .sid = MUST_OUT};
     w->end = &w->first;
     stepper_add(&a->monitor->stepper[a->home->slot], &w->work);
 }

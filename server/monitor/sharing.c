@@ -1,6 +1,7 @@
 /* Writes the mappings, exports and imports in an account's details. */
 #include "server/monitor/sharing.h"
 
+#include "base/must.h"
 #include "server/monitor/text.h"
 #include <midge/subject.h>
 
@@ -182,9 +183,9 @@ static int by_source(const void *a, const void *b)
 
 void put_mappings(struct codec_json_writer *w, const struct mapping_config *list, size_t count)
 {
-    const struct mapping_config **sorted = count == 0 ? NULL : malloc(count * sizeof *sorted);
-    if (sorted == NULL)
+    if (count == 0)
         return;
+    const struct mapping_config **sorted = must_malloc(count * sizeof *sorted);
     for (size_t i = 0; i < count; i++)
         sorted[i] = &list[i];
     qsort(sorted, count, sizeof *sorted, by_source);

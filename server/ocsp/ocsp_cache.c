@@ -202,11 +202,8 @@ static void take_item(struct ocsp_cache *c, const char *key, const struct item *
     snprintf(e.expires, sizeof e.expires, "%.*s", LOG_SLICE(it->resp_expires));
     if (s2_stream_decode(it->resp, OCSP_RESPONSE_MAX, &e.der, &e.len) != S2_OK)
         return;
-    e.subject = strndup((const char *)slice_ptr(it->subject), it->subject.len);
-    if (e.subject == NULL)
-        free(e.der);
-    else
-        insert_entry(c, &e);
+    e.subject = must_text(it->subject.ptr, it->subject.len);
+    insert_entry(c, &e);
 }
 
 static bool read_item(struct ocsp_cache *c, const struct codec_json_token *key, slice text)

@@ -74,7 +74,7 @@ static void publish_advisory(struct net_task *task, struct net_loop *l)
     snprintf(subject, sizeof subject, "$SYS.SERVER.%s.OCSP.PEER.%s", info->identity->id,
              n->kind != NULL ? "CONN.REJECT" : "LINK.INVALID");
     if (system != NULL && event_is_wanted(d, system, slice_str(subject))) {
-        SCOPED_OUT json = {.grow = array_grow_out};
+        SCOPED_OUT json = MUST_OUT;
         put_advisory(n, d, &json);
         event_send(d, system, slice_str(subject), &json);
     }

@@ -66,7 +66,7 @@ static bool next_text(slice *rest, slice *text)
 static void answer(struct claims_call *call)
 {
     struct claims *c = call->claims;
-    struct codec_out json = {.grow = array_grow_out};
+    SCOPED_OUT json = {.grow = array_grow_out};
     struct codec_json_writer w = codec_json_writer_on(&json);
     slice rest = codec_out_ok(&call->texts) ? codec_out_slice(&call->texts) : SLICE_EMPTY, text;
     if (call->told)
@@ -92,7 +92,6 @@ static void answer(struct claims_call *call)
     codec_json_object_end(&w);
     if (codec_out_ok(&json))
         claims_send(c, call->reply, SLICE_EMPTY, codec_out_slice(&json), NULL);
-    free(json.ptr);
 }
 
 static void complete(void *ctx, bool stalled)

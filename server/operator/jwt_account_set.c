@@ -97,12 +97,7 @@ struct jwt_account_set *jwt_account_set_new(const struct options *o, struct log 
 struct jwt_account_set *jwt_account_set_copy(const struct jwt_account_set *s)
 {
     struct jwt_account_set *c = must_malloc(sizeof *c);
-    struct jwt **list = malloc((s->count + 16) * sizeof *list);
-    if (list == NULL) {
-        free(c);
-        free(list);
-        return NULL;
-    }
+    struct jwt **list = must_malloc((s->count + 16) * sizeof *list);
     *c = *s;
     c->list = list;
     c->room = s->count + 16;

@@ -57,8 +57,8 @@ static void publish_client_event(struct server_info *s, struct delivery *d, stru
                                  const char *before, slice name, const char *after,
                                  const struct client_report *r)
 {
-    SCOPED_OUT subject = system_account_subject(before, name, after), json = {.grow = array_grow_out};
-    if (codec_out_ok(&subject) && event_is_wanted(d, to, codec_out_slice(&subject))) {
+    SCOPED_OUT subject = system_account_subject(before, name, after), json = MUST_OUT;
+    if (event_is_wanted(d, to, codec_out_slice(&subject))) {
         put_event(s, d, r, &json);
         event_send(d, to, codec_out_slice(&subject), &json);
     }
@@ -69,11 +69,10 @@ static void publish_client_event(struct server_info *s, struct delivery *d, stru
 static void publish_leaf_connect(struct server_info *s, struct delivery *d, struct account *to, slice account)
 {
     SCOPED_OUT subject = system_account_subject("$SYS.ACCOUNT.", account, ".LEAFNODE.CONNECT");
-    SCOPED_OUT json = {.grow = array_grow_out};
+    SCOPED_OUT json = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&json);
     const struct options *o = settings_options(client_settings(s->host));
-    if (o->gateway.name.len > 0 && codec_out_ok(&subject) &&
-        event_is_wanted(d, to, codec_out_slice(&subject))) {
+    if (o->gateway.name.len > 0 && event_is_wanted(d, to, codec_out_slice(&subject))) {
         codec_json_object(&w);
         server_info_put(s, &w);
         codec_json_put_string(&w, "acc", account);

@@ -20,7 +20,7 @@ enum { ACCOUNTS_A_TURN = 64 };
 
 struct codec_out system_account_subject(const char *prefix, slice account, const char *suffix)
 {
-    struct codec_out subject = {.grow = array_grow_out};
+    struct codec_out subject = MUST_OUT;
     codec_out_put(&subject, slice_str(prefix));
     name_put(&subject, account, NAME_IN_SUBJECT);
     codec_out_put(&subject, slice_str(suffix));
@@ -32,7 +32,7 @@ struct codec_out system_account_subject(const char *prefix, slice account, const
 static void send_connections(struct server_info *info, struct delivery *d, const struct event_head *head,
                              struct account *to, slice subject, const struct account *about)
 {
-    struct codec_out out = {.grow = array_grow_out};
+    SCOPED_OUT out = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&out);
     if (atomic_load(&info->ended) || !event_is_wanted(d, to, subject))
         return;
@@ -42,7 +42,6 @@ static void send_connections(struct server_info *info, struct delivery *d, const
     accounts_put_stat(&w, accounts_now(&info->host->accounts), about);
     codec_json_object_end(&w);
     event_send(d, to, subject, &out);
-    free(out.ptr);
 }
 
 /* Requests the other servers' connection counts for an account that this server starts to use, because they
@@ -52,7 +51,7 @@ static void request_remote_counts(struct server_info *info, struct delivery *d, 
 {
     char inbox[SYSTEM_SUBJECT_MAX];
     SCOPED_OUT subject = system_account_subject("$SYS.REQ.ACCOUNT.", about->name, ".CONNS");
-    SCOPED_OUT out = {.grow = array_grow_out};
+    SCOPED_OUT out = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&out);
     struct origin from = {.from = FROM_INTERNAL, .no_echo = true};
     snprintf(inbox, sizeof inbox, "$SYS._INBOX_.%s", info->identity->id);
@@ -62,13 +61,11 @@ static void request_remote_counts(struct server_info *info, struct delivery *d, 
                   NAME_IN_SUBJECT)) /* The Go server logs a name that differs from the subject. */
         codec_json_put_string(&w, "acc", about->name);
     codec_json_object_end(&w);
-    if (codec_out_ok(&subject) && codec_out_ok(&out)) {
-        struct message m = {
-            .subject = codec_out_slice(&subject), .reply = slice_str(inbox), .data = codec_out_slice(&out)};
-        struct message_sizes sizes;
-        message_sizes(&m, &sizes);
-        delivery_publish(d, &from, system, &m);
-    }
+    struct message m = {
+        .subject = codec_out_slice(&subject), .reply = slice_str(inbox), .data = codec_out_slice(&out)};
+    struct message_sizes sizes;
+    message_sizes(&m, &sizes);
+    delivery_publish(d, &from, system, &m);
 }
 
 void system_publish_connections(struct server_info *info, struct delivery *d, struct account *about)
@@ -86,8 +83,7 @@ void system_publish_connections(struct server_info *info, struct delivery *d, st
     event_head_make(d, &head);
     for (int i = 0; i < 2; i++) {
         SCOPED_OUT subject = system_account_subject(forms[i][0], about->name, forms[i][1]);
-        if (codec_out_ok(&subject))
-            send_connections(info, d, &head, system, codec_out_slice(&subject), about);
+        send_connections(info, d, &head, system, codec_out_slice(&subject), about);
     }
 }
 
@@ -96,8 +92,8 @@ void system_accounts_changed(struct system *s)
     const struct accounts *all = accounts_now(&s->config.host->accounts);
     const struct account *a;
     uint64_t seen = s->newest_account;
-    if (s->account != NULL && !system_serve_dotted_names(s))
-        log_err(s->config.host->log, "out of memory for the system account's subscriptions");
+    if (s->account != NULL)
+        system_serve_dotted_names(s);
     if (s->account == NULL || !s->config.others || accounts_trust(all) == NULL)
         return;
     for (size_t i = 0; (a = accounts_at(all, i)) != NULL; i++) {
@@ -175,14 +171,13 @@ void system_connections(struct system *s, const struct internal_msg *l, slice ac
 static void publish_server_event(struct system *s, const char *what)
 {
     char subject[SYSTEM_SUBJECT_MAX];
-    struct codec_out out = {.grow = array_grow_out};
+    SCOPED_OUT out = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&out);
     if (s->account == NULL)
         return;
     int len = snprintf(subject, sizeof subject, "$SYS.SERVER.%s.%s", s->config.info->identity->id, what);
     server_info_write(s->config.info, &w);
     event_send(s->delivery, s->account, slice_make(subject, (size_t)len), &out);
-    free(out.ptr);
 }
 
 void system_publish_lame_duck(struct system *s)

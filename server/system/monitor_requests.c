@@ -104,7 +104,7 @@ static void run_view(struct system *s, const struct internal_msg *l, const struc
 /* Serves IDZ: replies with the server's name, host and ID, without the usual envelope. */
 static void answer_id(struct system *s, const struct internal_msg *l)
 {
-    SCOPED_OUT out = {.grow = array_grow_out};
+    SCOPED_OUT out = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&out);
     const struct client_settings *settings = client_settings(s->config.host);
     codec_json_object(&w);
@@ -124,7 +124,7 @@ static void answer_id(struct system *s, const struct internal_msg *l)
     if (others > 0)
         codec_json_array_end(&w);
     codec_json_object_end(&w);
-    if (codec_out_ok(&out) && l->reply.len > 0)
+    if (l->reply.len > 0)
         system_send(s, s->delivery, s->account, l->reply, SLICE_EMPTY, codec_out_slice(&out));
 }
 

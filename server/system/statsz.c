@@ -230,14 +230,13 @@ static void put_statsz(struct system *s, const struct shared *shared, struct cod
 
 static void publish(struct system *s, const struct shared *shared, slice to)
 {
-    SCOPED_OUT out = {.grow = array_grow_out};
+    SCOPED_OUT out = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_object(&w);
     server_info_put(s->config.info, &w);
     put_statsz(s, shared, &w);
     codec_json_object_end(&w);
-    if (codec_out_ok(&out))
-        system_send(s, s->delivery, s->account, to, SLICE_EMPTY, codec_out_slice(&out));
+    system_send(s, s->delivery, s->account, to, SLICE_EMPTY, codec_out_slice(&out));
 }
 
 /* ---- publishing ---- */

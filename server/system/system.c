@@ -74,7 +74,7 @@ static slice last_token(slice subject)
 /* $SYS.REQ.ACCOUNT.<account or PING>.<what> */
 static void on_account_request(struct system *s, const struct internal_msg *l)
 {
-    SCOPED_OUT room = {.grow = array_grow_out};
+    SCOPED_OUT room = MUST_OUT;
     slice name = last_token(l->subject), text = slice_from(l->subject, strlen(ACCOUNT_REQUESTS));
     text.len -= name.len + 1;
     slice account = accounts_name_in_subject(accounts_now(&s->config.host->accounts), text, &room);
@@ -360,7 +360,7 @@ static bool subscribe(struct system *s)
 /* The extra subscriptions are made only if an account has a dot in its name. Other servers see them, so
  * otherwise this server has the same ones as a Go server. In operator mode, names are keys and have no
  * dots. */
-bool system_serve_dotted_names(struct system *s)
+void system_serve_dotted_names(struct system *s)
 {
     const struct accounts *all = accounts_now(&s->config.host->accounts);
     const struct account *a;
@@ -368,14 +368,13 @@ bool system_serve_dotted_names(struct system *s)
     for (size_t i = 0; !any && accounts_trust(all) == NULL && (a = accounts_at(all, i)) != NULL; i++)
         any = name_fits(a->name, NAME_IN_SUBJECT) && !name_fits(a->name, NAME_AS_TOKEN);
     if (!any)
-        return true;
+        return;
     if (s->dotted[0] == NULL)
         s->dotted[0] = internal_sub_subscribe(&s->box, s->account, SLICE_LIT(ACCOUNT_REQUESTS "*.*.>"),
                                               SLICE_EMPTY, TAG_ACCOUNT);
     if (s->dotted[1] == NULL && s->config.others)
         s->dotted[1] = internal_sub_subscribe(&s->box, s->account, SLICE_LIT("$SYS.SERVER.ACCOUNT.*.*.>"),
                                               SLICE_EMPTY, TAG_CONNECTIONS);
-    return s->dotted[0] != NULL && (s->dotted[1] != NULL || !s->config.others);
 }
 
 bool system_start(struct system *s)
@@ -390,7 +389,8 @@ bool system_start(struct system *s)
     internal_sub_init(&s->box, s->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, on_internal_msg);
     s->box.wants = is_known;
     monitor_requests(s->config.monitor, &s->box.mail);
-    bool ok = subscribe(s) && system_serve_dotted_names(s) && serve_monitor(s);
+    system_serve_dotted_names(s);
+    bool ok = subscribe(s) && serve_monitor(s);
     if (!ok)
         log_at(h->log, LOG_FTL, "out of memory for the system account's subscriptions");
     statsz_begin(s);

@@ -40,9 +40,8 @@ struct system {
     size_t next_account; /* the account whose connection counts are published next */
 };
 
-/* Subscribes to the requests and events whose account has several tokens, if there is such an account.
- * Returns false on allocation failure. */
-bool system_serve_dotted_names(struct system *s);
+/* Subscribes to the requests and events whose account has several tokens, if there is such an account. */
+void system_serve_dotted_names(struct system *s);
 
 /* The response to a request, which may be completed later. */
 struct pending_response {
@@ -55,8 +54,8 @@ struct pending_response {
     slice reply;
     uint8_t bytes[];
 };
-/* Returns a response for the request, or NULL if that has no reply subject or on allocation failure. The
- * caller either sends it with one of the functions below or frees it. */
+/* Returns a response for the request, or NULL if that has no reply subject. The caller either sends it with
+ * one of the functions below or frees it. */
 struct pending_response *pending_new(struct system *, const struct internal_msg *);
 void pending_free(struct pending_response *);
 

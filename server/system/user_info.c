@@ -118,7 +118,7 @@ static void pass_to_peer(struct delivery *d, struct account *system, const struc
     if (!codec_subject_is_valid(id) || memchr(id.ptr, ' ', id.len) != NULL ||
         !client_info_read(m->hdr, &asks, room))
         return;
-    SCOPED_OUT body = {.grow = array_grow_out};
+    SCOPED_OUT body = MUST_OUT;
     const slice parts[] = {m->data, SLICE_LIT(" "), m->reply, SLICE_LIT(" "), asks.account};
     for (size_t i = 0; i < countof(parts); i++)
         codec_out_put(&body, parts[i]);

@@ -227,8 +227,9 @@ void server_cluster_reload(struct fabric *f, const struct options *o, const stru
     bool ok = opt_route_compression(&c->compression, &packs, a) == NULL;
     const struct codec_permission *import = ok && p != NULL ? route_permissions_of(&p->publish, a) : NULL;
     const struct codec_permission *export = ok && p != NULL ? route_permissions_of(&p->subscribe, a) : NULL;
-    ok = ok && !arena_failed(a) && fabric_set_permissions(f, import, export);
+    ok = ok && !arena_failed(a);
     if (ok) {
+        fabric_set_permissions(f, import, export);
         fabric_set_login(f, &login);
         ok = update_route_address(f, o, a);
     }
@@ -321,8 +322,5 @@ struct fabric *server_cluster_open(const struct options *o, struct client_host *
             return NULL;
         fo.params.tls_name = first_name(c);
     }
-    struct fabric *f = fabric_new(&fo);
-    if (f == NULL)
-        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
-    return f;
+    return fabric_new(&fo);
 }

@@ -1,6 +1,7 @@
 #include "server/wiring/link_settings.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 #include "base/size.h"
 #include "codec/bytes.h"
 #include "fabric/link/link.h"
@@ -45,9 +46,7 @@ static struct link_settings *make(const struct client_settings *server, const st
     size_t size = sizeof(struct link_settings) + pins->count * sizeof(slice);
     for (size_t i = 0; i < pins->count; i++)
         size += pins->items[i].len;
-    struct link_settings *w = malloc(size);
-    if (w == NULL)
-        return NULL;
+    struct link_settings *w = must_malloc(size);
     *w = (struct link_settings){
         .ping_interval = own->ping_interval > 0 ? own->ping_interval : server->ping_interval,
         .ping_max = own->ping_max > 0 ? count_clamp(own->ping_max) : server->ping_max,
@@ -69,7 +68,7 @@ static void free_retired_settings(struct epoch_node *n)
     free(n);
 }
 
-bool link_settings_apply(struct client_host *h, const struct client_settings *server, struct epoch_reader *r)
+void link_settings_apply(struct client_host *h, const struct client_settings *server, struct epoch_reader *r)
 {
     const struct options *o = settings_options(server);
     const struct opt_cluster *c = &o->cluster;
@@ -82,16 +81,11 @@ bool link_settings_apply(struct client_host *h, const struct client_settings *se
                            g->auth_timeout_s},
         [PEER_LEAFS] = {l->ping_interval_ns, l->ping_max, l->write_deadline_ns, l->write_timeout, l->tls,
                         l->auth_timeout_s}};
-    struct link_settings *new[PEER_KINDS];
-    bool ok = true;
-    for (int i = 0; i < PEER_KINDS; i++)
-        ok = (new[i] = make(server, o, &own[i])) != NULL && ok;
     for (int i = 0; i < PEER_KINDS; i++) {
-        struct link_settings *unused = ok ? atomic_exchange(&h->link_settings[i], new[i]) : new[i];
-        if (unused != NULL)
-            epoch_retire(r, &unused->dead, free_retired_settings);
+        struct link_settings *old = atomic_exchange(&h->link_settings[i], make(server, o, &own[i]));
+        if (old != NULL)
+            epoch_retire(r, &old->dead, free_retired_settings);
     }
-    return ok;
 }
 
 void link_settings_free(struct client_host *h)

@@ -5,9 +5,8 @@
 
 #include "client/host.h"
 
-/* Replaces the host's settings, and retires the old ones through `r`. Returns false on allocation failure,
- * with nothing changed. */
-bool link_settings_apply(struct client_host *h, const struct client_settings *server, struct epoch_reader *r);
+/* Replaces the host's settings, and retires the old ones through `r`. */
+void link_settings_apply(struct client_host *h, const struct client_settings *server, struct epoch_reader *r);
 /* Frees the host's settings after the loops have ended. */
 void link_settings_free(struct client_host *h);
 

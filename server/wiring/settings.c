@@ -34,27 +34,22 @@ static const char *text(slice s)
     return s.len == 0 ? NULL : (const char *)s.ptr; /* options end their strings by NUL */
 }
 
-static bool take_pins(const char ***to, const struct opt_tls *t)
+/* Returns the pinned certificates as a list that ends in NULL, or NULL if there are none. */
+static const char **pins_of(const struct opt_tls *t)
 {
-    if (t->pinned.count == 0)
-        return true;
-    *to = calloc(t->pinned.count + 1, sizeof **to);
-    if (*to == NULL)
-        return false;
+    if (t == NULL || t->pinned.count == 0)
+        return NULL;
+    const char **pins = must_calloc(t->pinned.count + 1, sizeof *pins);
     for (size_t i = 0; i < t->pinned.count; i++)
-        (*to)[i] = text(t->pinned.items[i]);
-    return true;
+        pins[i] = text(t->pinned.items[i]);
+    return pins;
 }
 
 struct net_tls_context *settings_tls(struct ocsp *ocsp, enum tls_purpose purpose, const struct opt_tls *t,
                                      char err[SETTINGS_ERROR_MAX])
 {
     struct net_tls_judge judge;
-    struct net_tls_pair *pairs = calloc(t->cert_count + 1, sizeof *pairs);
-    if (pairs == NULL) {
-        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
-        return NULL;
-    }
+    struct net_tls_pair *pairs = must_calloc(t->cert_count + 1, sizeof *pairs);
     for (size_t i = 0; i < t->cert_count; i++)
         pairs[i] = (struct net_tls_pair){text(t->certs[i].cert_file), text(t->certs[i].key_file)};
     struct net_tls_config config = {
@@ -119,16 +114,13 @@ static bool take_tls(struct client_settings *s, const struct options *o, struct 
     s->tls_first = t->first != OPT_TLS_FIRST_OFF;
     s->tls_first_fallback = t->first == OPT_TLS_FIRST_AUTO ? t->first_delay_ns : 0;
     s->tls_rate_limit = count_clamp(t->rate_limit);
-    if (!take_pins(&s->tls_pins, t)) {
-        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
-        return false;
-    }
+    s->tls_pins = pins_of(t);
     return true;
 }
 
 /* ---- listeners of their own ---- */
 
-static bool take_listener(struct client_listener *to, const struct opt_listener *l, int port)
+static void take_listener(struct client_listener *to, const struct opt_listener *l, int port)
 {
     *to = (struct client_listener){
         .host = l->host,
@@ -136,6 +128,7 @@ static bool take_listener(struct client_listener *to, const struct opt_listener 
         .tls = l->tls != NULL,
         .tls_verify = l->tls != NULL && l->tls->verify,
         .tls_map = l->tls != NULL && l->tls->verify_and_map,
+        .tls_pins = pins_of(l->tls),
         .auth_timeout = duration_of_seconds(l->auth_timeout_s),
         .auth = {.on = l->user.len > 0 || l->token.len > 0 || l->no_auth_user.len > 0,
                  .user = l->user,
@@ -143,7 +136,6 @@ static bool take_listener(struct client_listener *to, const struct opt_listener 
                  .token = l->token,
                  .no_auth_user = l->no_auth_user},
     };
-    return l->tls == NULL || take_pins(&to->tls_pins, l->tls);
 }
 
 static bool take_websocket(struct client_settings *s, const struct options *o,
@@ -157,14 +149,15 @@ static bool take_websocket(struct client_settings *s, const struct options *o,
     if (l->tls != NULL && tls == NULL)
         return false;
     s->upgrade = websocket_config_new(o, tls);
-    bool ok = s->upgrade != NULL && take_listener(&s->websocket, l, ctx->websocket_port);
+    if (s->upgrade == NULL) {
+        net_tls_context_drop(tls);
+        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
+        return false;
+    }
+    take_listener(&s->websocket, l, ctx->websocket_port);
     s->websocket.standard = o->websocket.by_flag;
     s->websocket.ping_interval = o->websocket.ping_interval_ns;
-    if (s->upgrade == NULL)
-        net_tls_context_drop(tls);
-    if (!ok)
-        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
-    return ok;
+    return true;
 }
 
 static bool take_mqtt(struct client_settings *s, const struct options *o, const struct settings_context *ctx,
@@ -181,15 +174,13 @@ static bool take_mqtt(struct client_settings *s, const struct options *o, const 
     struct net_tls_context *tls = l->tls == NULL ? NULL : settings_tls(ctx->ocsp, TLS_OF_CLIENTS, &t, err);
     if (l->tls != NULL && tls == NULL)
         return false;
-    bool ok = take_listener(&s->mqtt, l, ctx->mqtt_port);
+    take_listener(&s->mqtt, l, ctx->mqtt_port);
     if (l->auth_timeout_s == 0 && !o->auth_timeout_given && o->auth_timeout_s < (double)OPT_DEVICE_TIMEOUT_S)
         s->mqtt.auth_timeout = duration_of_seconds(OPT_DEVICE_TIMEOUT_S);
     s->mqtt.tls_context = tls;
     s->mqtt.tls_optional = o->allow_non_tls;
     s->mqtt.tls_timeout = tls == NULL ? 0 : duration_of_seconds(l->tls->timeout_s);
-    if (!ok)
-        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
-    return ok;
+    return true;
 }
 
 /* ---- INFO ---- */

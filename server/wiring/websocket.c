@@ -43,14 +43,11 @@ static slice header_lines(const struct options *o)
 struct websocket_upgrade_config *websocket_config_new(const struct options *o, struct net_tls_context *tls)
 {
     const struct opt_websocket *w = &o->websocket;
-    struct websocket_upgrade_config *c = must_calloc(1, sizeof *c);
-    struct websocket_origin *origins = calloc(w->origins.count + 1, sizeof *origins);
     const struct websocket_site *site = w->console ? console_site(o) : NULL;
-    if (origins == NULL || (w->console && site == NULL)) {
-        free(c);
-        free(origins);
+    if (w->console && site == NULL)
         return NULL;
-    }
+    struct websocket_upgrade_config *c = must_calloc(1, sizeof *c);
+    struct websocket_origin *origins = must_calloc(w->origins.count + 1, sizeof *origins);
     for (size_t i = 0; i < w->origins.count; i++)
         /* This cannot fail, because the origins were validated with the options. */
         websocket_origin_read(w->origins.items[i], &origins[i]);

@@ -66,7 +66,7 @@ static void write_account(struct gateway *g, struct touched *t, slice account, b
 
 static void write_command(struct gateway *g, struct touched *t, slice account, uint8_t command)
 {
-    struct codec_out out = {.grow = array_grow_out};
+    struct codec_out out = MUST_OUT;
     const struct codec_info info = {
         .gateway = gateways_of(g)->options.name, .gateway_cmd = command, .gateway_cmd_payload = account};
     codec_info_write(&out, &info, CODEC_INFO_NO_SPACE);
@@ -232,7 +232,7 @@ static void begin_walk(struct gateway *g, bool plain)
 static void send_cluster_gossip(void *ctx, const struct codec_info *info)
 {
     struct gateway *g = ctx;
-    struct codec_out out = {.grow = array_grow_out};
+    struct codec_out out = MUST_OUT;
     if (!slice_eq_str(info->gateway, g->name))
         codec_info_write(&out, info, CODEC_INFO_NO_SPACE);
     link_send_lines(&g->link, &out, &g->link.conn.loop->touched);

@@ -51,8 +51,7 @@ static void make_mapped_reply(const struct gateways *gs, struct message *m, stru
     codec_out_put(made, slice_str(gs->server.text));
     codec_out_put(made, SLICE_LIT("."));
     codec_out_put(made, m->reply);
-    if (codec_out_ok(made))
-        m->mapped_reply = codec_out_slice(made);
+    m->mapped_reply = codec_out_slice(made);
 }
 
 static bool has_other_jetstream(struct gateway *g)
@@ -68,7 +67,7 @@ static bool write_frame(struct gateway *g, struct delivery *d, struct account *a
         return false;
     message_share(whole); /* The body is created on the original message, so that all peers share it. */
     struct message copy = *whole, *m = &copy;
-    SCOPED_OUT reply = {.grow = array_grow_out};
+    SCOPED_OUT reply = MUST_OUT;
     if (!g->headers)
         m->hdr = SLICE_EMPTY;
     if (m->reply.len > 0 && m->mapped_reply.len == 0 && has_recent_reply_interest(d, a, m->reply))

@@ -39,7 +39,7 @@ static struct codec_json_strings own_urls(struct gateways *gs)
 void gateway_send_info(struct gateway *g, struct touched *t)
 {
     struct gateways *gs = gateways_of(g);
-    struct codec_out out = {.grow = array_grow_out};
+    struct codec_out out = MUST_OUT;
     struct codec_info info = gs->options.info;
     uint8_t statement[GATEWAY_STATEMENT];
     info.max_payload = link_settings_of(g->link.params)->max_payload;
@@ -54,7 +54,7 @@ void gateway_send_info(struct gateway *g, struct touched *t)
 static void send_connect(struct gateway *g)
 {
     const struct gateways_options *o = &gateways_of(g)->options;
-    struct codec_out out = {.grow = array_grow_out};
+    struct codec_out out = MUST_OUT;
     const struct codec_route_connect c = {.user = g->user.len > 0 ? g->user : o->login.user,
                                           .pass = g->user.len > 0 ? g->password : o->login.password,
                                           .tls_required = g->link.params->tls != NULL,
@@ -199,16 +199,12 @@ static void announce_discovered(struct gateway *g, const struct codec_info *info
                                       .gateway = info->gateway,
                                       .gateway_urls = info->gateway_urls,
                                       .gateway_cmd = GATEWAY_GOSSIP};
-    SCOPED_OUT out = {.grow = array_grow_out};
+    SCOPED_OUT out = MUST_OUT;
     codec_info_write(&out, &gossip, CODEC_INFO_NO_SPACE);
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         struct gateway *peer = set->gateways[i];
-        if (gateway_outbound(peer) || strcmp(peer->name, g->name) == 0)
-            continue;
-        if (codec_out_ok(&out))
+        if (!gateway_outbound(peer) && strcmp(peer->name, g->name) != 0)
             outbox_append(&peer->link.conn.out, codec_out_slice(&out), &g->link.conn.loop->touched);
-        else /* Its next connection will get the gossip about all known clusters. */
-            link_no_memory(&peer->link, &g->link.conn.loop->touched);
     }
 }
 
@@ -275,7 +271,7 @@ void gateway_on_info(struct link *l, slice json)
 
 static void send_info_to_route(struct route *r, const struct codec_info *info, struct touched *t)
 {
-    struct codec_out out = {.grow = array_grow_out};
+    struct codec_out out = MUST_OUT;
     codec_info_write(&out, info, CODEC_INFO_NO_SPACE);
     link_send_lines(&r->link, &out, t);
 }

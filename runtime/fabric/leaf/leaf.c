@@ -152,7 +152,7 @@ void leaf_delay_redial(struct link *l, int64_t ns)
 
 void leaf_permission_violation(struct leaf *f, bool publishes, slice subject)
 {
-    SCOPED_OUT line = {.grow = array_grow_out};
+    SCOPED_OUT line = MUST_OUT;
     char rule[PERMISSIONS_RULE_TEXT];
     leaf_delay_redial(&f->link, LEAF_HOLD);
     link_log(&f->link, LOG_ERR, "%s Violation on \"%.*s\" - Check other side configuration",
@@ -163,8 +163,7 @@ void leaf_permission_violation(struct leaf *f, bool publishes, slice subject)
                                              : "-ERR 'Permissions Violation for Subscription to \""));
     codec_out_put(&line, subject);
     codec_out_put(&line, SLICE_LIT("\"'\r\n"));
-    if (codec_out_ok(&line))
-        net_conn_send(&f->link.conn, codec_out_slice(&line));
+    net_conn_send(&f->link.conn, codec_out_slice(&line));
     link_close(&f->link, "Protocol Violation");
 }
 

@@ -66,11 +66,10 @@ static void refuse(struct leaf *f, const struct leaf_check *c)
     link_close(&f->link, reason);
 }
 
-/* Returns the tags as a JSON array that the caller frees; NULL if there are none, or on allocation failure.
- */
+/* Returns the tags as a JSON array that the caller frees, or NULL if there are none. */
 static char *tags_as_json(const struct codec_json_strings *tags)
 {
-    struct codec_out out = {.grow = array_grow_out};
+    struct codec_out out = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&out);
     if (tags->count == 0)
         return NULL;
@@ -79,10 +78,7 @@ static char *tags_as_json(const struct codec_json_strings *tags)
         codec_json_string(&w, tags->items[i]);
     codec_json_array_end(&w);
     codec_out_byte(&out, '\0');
-    if (codec_out_ok(&out))
-        return (char *)out.ptr;
-    free(out.ptr);
-    return NULL;
+    return (char *)out.ptr;
 }
 
 /* Keeps the JWT's details for monitoring. */

@@ -184,10 +184,9 @@ static bool requester_may_publish(void *ctx, slice subject)
     if (!slice_starts(subject, api) || !slice_starts(r->mapped, api) || r->sent.len < call.len ||
         !slice_eq(slice_from(r->sent, r->sent.len - call.len), call))
         return leaf_peer_may_publish(&r->leaf->link, subject);
-    SCOPED_OUT related = {.grow = array_grow_out};
-    codec_out_put(&related, slice_first(r->sent, r->sent.len - call.len));
-    codec_out_put(&related, slice_from(subject, api.len));
-    return codec_out_ok(&related) && leaf_peer_may_publish(&r->leaf->link, codec_out_slice(&related));
+    SCOPED_OUT related =
+        MUST_JOIN(slice_first(r->sent, r->sent.len - call.len), slice_from(subject, api.len));
+    return leaf_peer_may_publish(&r->leaf->link, codec_out_slice(&related));
 }
 
 /* Returns whether the message is a dead letter that can be checked against the user's permissions. A consumer

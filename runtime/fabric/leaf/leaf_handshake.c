@@ -64,7 +64,7 @@ static void send_info(struct leaf *f, bool answer)
 {
     char cluster[ROUTE_NAME];
     const struct leaf_nodes *n = leaf_nodes_of(f);
-    struct codec_out out = {.grow = array_grow_out};
+    struct codec_out out = MUST_OUT;
     struct codec_info info = link_own_info(f->link.params, &n->options.info);
     char ip[300];
     void *urls = leaf_put_urls(n, &info);
@@ -99,7 +99,7 @@ static void send_info(struct leaf *f, bool answer)
  * because CONNECT identifies the peer. */
 static void send_compression(struct leaf *f)
 {
-    struct codec_out out = {.grow = array_grow_out};
+    struct codec_out out = MUST_OUT;
     const struct codec_info info = {.client_id = f->link.peer.number,
                                     .compression = link_compression(&f->link)};
     codec_info_write(&out, &info, CODEC_INFO_SPACE);
@@ -112,7 +112,7 @@ static void send_connect(struct leaf *f)
     const struct leaf_remote *remote = leaf_remote_of(f);
     const struct fabric_url *url = dial_url(f->link.dial);
     char cluster[ROUTE_NAME];
-    struct codec_out out = {.grow = array_grow_out};
+    struct codec_out out = MUST_OUT;
     struct leaf_signature s;
     const char *wrong = leaf_sign(f, &s);
     if (wrong != NULL) {

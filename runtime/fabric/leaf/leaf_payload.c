@@ -87,8 +87,6 @@ void leaf_follow_max_payload(struct leaf *f)
 void leaf_put_max_payload(struct leaf *f, struct codec_out *out)
 {
     char text[64 + sizeof CHECKS_REFERRED];
-    if (!codec_out_ok(out))
-        return;
     while (out->len > 0 && out->ptr[--out->len] != '}') {
     }
     f->told_max_payload = grant_limit(f);

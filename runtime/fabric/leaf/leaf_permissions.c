@@ -2,6 +2,7 @@
 #include "fabric/leaf/leaf_private.h"
 
 #include "account/account_hashes.h"
+#include "base/must.h"
 #include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -108,9 +109,7 @@ bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct 
                   (c == NULL ? 0 : c->deny_pub.count);
     char own_api[300];
     bool extended = extends_js_domain(f, domain);
-    slice *items = calloc(2 * room, sizeof *items);
-    if (items == NULL)
-        return false;
+    slice *items = must_calloc(2 * room, sizeof *items);
     struct denied sends = {.items = items}, gets = {.items = items + room};
     const struct hashed_accounts here = {.own = f->principal.account->name,
                                          .remote = slice_str(f->remote_account)},

@@ -81,10 +81,7 @@ static void send_request(struct leaf *f, struct codec_out *request,
 {
     http_head_init(&f->http);
     f->link.raw = on_response;
-    if (codec_out_ok(request))
-        net_conn_send(&f->link.conn, codec_out_slice(request));
-    else
-        link_give_up(&f->link, "out of memory");
+    net_conn_send(&f->link.conn, codec_out_slice(request));
     free(request->ptr);
 }
 
@@ -223,7 +220,7 @@ void leaf_upgrade(struct leaf *f)
     struct link *l = &f->link;
     const struct fabric_url *u = dial_url(l->dial);
     slice path = u->path;
-    struct codec_out out = {.grow = array_grow_out};
+    struct codec_out out = MUST_OUT;
     uint8_t random[16];
     env_random(l->params->env, random, sizeof random);
     codec_base64_encode(slice_make(random, sizeof random), CODEC_BASE64_STD, f->ws_key);
@@ -275,7 +272,7 @@ void leaf_tunnel(struct leaf *f)
         net_conn_tls_dial(&l->conn, r->proxy_tls, SLICE_EMPTY, name);
         return;
     }
-    struct codec_out out = {.grow = array_grow_out};
+    struct codec_out out = MUST_OUT;
     http_put_connect(&out, dial_url(l->dial)->host, dial_url(l->dial)->port, r->proxy_user,
                      r->proxy_password);
     send_request(f, &out, on_tunnel);

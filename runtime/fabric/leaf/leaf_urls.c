@@ -59,7 +59,7 @@ void *leaf_put_urls(const struct leaf_nodes *n, struct codec_info *info)
 void leaf_write_info(struct codec_out *out, const struct codec_info *info)
 {
     codec_info_write(out, info, CODEC_INFO_SPACE);
-    if (info->leafnode_urls.count > 0 || !codec_out_ok(out))
+    if (info->leafnode_urls.count > 0)
         return;
     while (out->len > 0 && out->ptr[--out->len] != '}') {
     }
@@ -78,7 +78,7 @@ static void send_to_all(struct leaf_account *a, slice text, struct touched *t)
 
 void leaf_nodes_send_urls(struct leaf_nodes *n, struct touched *t)
 {
-    struct codec_out out = {.grow = array_grow_out};
+    SCOPED_OUT out = MUST_OUT;
     struct codec_info info = link_own_info(&n->options.params, &n->options.info);
     if (n->options.host == NULL)
         return;
@@ -89,14 +89,11 @@ void leaf_nodes_send_urls(struct leaf_nodes *n, struct touched *t)
     leaf_inbound_state_drop(e);
     void *urls = leaf_put_urls(n, &info);
     leaf_write_info(&out, &info);
-    if (codec_out_ok(&out)) {
-        for (struct account_link *at = fabric_first_link(n->fabric); at != NULL; at = at->next) {
-            if (at->leafs != NULL)
-                send_to_all(at->leafs, codec_out_slice(&out), t);
-        }
+    for (struct account_link *at = fabric_first_link(n->fabric); at != NULL; at = at->next) {
+        if (at->leafs != NULL)
+            send_to_all(at->leafs, codec_out_slice(&out), t);
     }
     free(urls);
-    free(out.ptr);
 }
 
 /* ---- a remote ---- */

@@ -32,7 +32,7 @@ static void put_permissions(const struct fabric *f, struct codec_info *info)
 
 static void put_info_as(struct route *r, const char *cluster, bool dynamic, bool lame_duck, struct touched *t)
 {
-    struct codec_out out = {.grow = array_grow_out};
+    struct codec_out out = MUST_OUT;
     struct codec_info info = link_own_info(r->link.params, &fabric_of(r)->options.info);
     const struct route_address *address = atomic_load_explicit(&fabric_of(r)->address, memory_order_acquire);
     const struct own_client_urls *own = atomic_load(&fabric_of(r)->client_urls);
@@ -91,7 +91,7 @@ void route_send_lame_duck(struct route *r, struct touched *t)
 
 static void send_connect(struct route *r)
 {
-    struct codec_out out = {.grow = array_grow_out};
+    struct codec_out out = MUST_OUT;
     char cluster[ROUTE_NAME];
     const struct fabric_options *o = &fabric_of(r)->options;
     const struct fabric_url *url = dial_url(r->link.dial);
@@ -156,7 +156,7 @@ static void begin_compression(struct route *r)
 /* Sends `to` an INFO about the server at the other end of `of`, so that the two can connect to each other. */
 void route_send_gossip(struct route *to, const struct route *of, uint8_t gossip, struct touched *t)
 {
-    struct codec_out out = {.grow = array_grow_out};
+    struct codec_out out = MUST_OUT;
     struct codec_info info = link_own_info(to->link.params, &fabric_of(to)->options.info);
     info.server_id = slice_str(of->id);
     info.server_name = slice_str(of->name);
@@ -341,7 +341,7 @@ static void on_gateway_gossip(struct route *r, const struct codec_info *info)
  * account's interest on this route and sends the acknowledgement that the peer waits for. */
 static void on_dedicated_account(struct route *r, const struct codec_info *info)
 {
-    struct codec_out out = {.grow = array_grow_out};
+    struct codec_out out = MUST_OUT;
     const struct codec_info answer = {.route_pool_size = info->route_pool_size,
                                       .route_acc_add_reqid = info->route_acc_add_reqid};
     if (info->route_account.len == 0)

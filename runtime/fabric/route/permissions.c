@@ -2,8 +2,8 @@
 #include "fabric/route/route.h"
 
 #include "account/reply_prefix.h"
+#include "base/must.h"
 #include "codec/bytes.h"
-#include "fabric/link/no_memory.h"
 
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -71,9 +71,7 @@ struct route_permissions *route_permissions_new(const struct codec_permission *i
     const struct codec_permission *in = import == NULL ? &none : import,
                                   *out = export == NULL ? &none : export;
     size_t size = size_of(&in->allow) + size_of(&in->deny) + size_of(&out->allow) + size_of(&out->deny);
-    struct route_permissions *r = malloc(sizeof *r + size);
-    if (r == NULL)
-        return NULL;
+    struct route_permissions *r = must_malloc(sizeof *r + size);
     slice *items = r->room;
     uint8_t *end = (uint8_t *)r->room + size;
     *r = (struct route_permissions){.in = {.allow = clone_strings(&in->allow, &items, &end),
@@ -105,21 +103,18 @@ static bool permission_eq(const struct codec_permission *a, const struct codec_p
     return strings_eq(&a->allow, &b->allow) && strings_eq(&a->deny, &b->deny);
 }
 
-bool fabric_set_permissions(struct fabric *f, const struct codec_permission *import,
+void fabric_set_permissions(struct fabric *f, const struct codec_permission *import,
                             const struct codec_permission *export)
 {
     struct net_loop *l = &f->options.params.loops->loops[0];
     struct route_permissions *old = atomic_load_explicit(&f->permissions, memory_order_relaxed);
     if (permission_eq(import, old->import) && permission_eq(export, old->export))
-        return true;
+        return;
     struct route_permissions *new = route_permissions_new(import, export);
-    if (new == NULL)
-        return false;
     new->number = old->number + 1;
     atomic_store_explicit(&f->permissions, new, memory_order_release);
     epoch_retire(&l->reader, &old->dead, free_permissions);
     fabric_renew_routes(f);
-    return true;
 }
 
 /* ---- the peer's permissions ---- */
@@ -127,7 +122,7 @@ bool fabric_set_permissions(struct fabric *f, const struct codec_permission *imp
 static void write_permission_json(struct codec_out *to, bool has, const struct codec_permission *p)
 {
     struct codec_json_writer w = codec_json_writer_on(to);
-    to->grow = array_grow_out;
+    to->grow = array_must_grow_out;
     if (has)
         codec_json_write(&w, &codec_permission_table, p);
 }
@@ -139,17 +134,13 @@ static struct peer_permissions *new_peer_permissions(const struct codec_info *in
     write_permission_json(&export, info->has_export, &info->may_export);
     const struct codec_permission *in = &info->may_import;
     size_t lists = size_of(&in->allow) + size_of(&in->deny);
-    struct peer_permissions *s = !codec_out_ok(&import) || !codec_out_ok(&export)
-                                     ? NULL
-                                     : malloc(sizeof *s + lists + import.len + export.len);
-    if (s != NULL) {
-        slice *items = s->room;
-        uint8_t *end = (uint8_t *)s->room + lists, *json = end;
-        s->in.allow = clone_strings(&in->allow, &items, &end);
-        s->in.deny = clone_strings(&in->deny, &items, &end);
-        s->import = bytes_keep(&json, codec_out_slice(&import));
-        s->export = bytes_keep(&json, codec_out_slice(&export));
-    }
+    struct peer_permissions *s = must_malloc(sizeof *s + lists + import.len + export.len);
+    slice *items = s->room;
+    uint8_t *end = (uint8_t *)s->room + lists, *json = end;
+    s->in.allow = clone_strings(&in->allow, &items, &end);
+    s->in.deny = clone_strings(&in->deny, &items, &end);
+    s->import = bytes_keep(&json, codec_out_slice(&import));
+    s->export = bytes_keep(&json, codec_out_slice(&export));
     return s;
 }
 
@@ -157,12 +148,6 @@ bool route_store_permissions(struct route *r, const struct codec_info *info)
 {
     struct peer_permissions *old = atomic_load_explicit(&r->peer_permissions, memory_order_relaxed);
     struct peer_permissions *new = new_peer_permissions(info);
-    /* On allocation failure the route is closed, or else the peer's old import list would stay in force. The
-     * next connection receives the new list. */
-    if (new == NULL) {
-        link_no_memory_here(&r->link);
-        return false;
-    }
     bool more = old != NULL && !slice_eq(old->export, new->export);
     atomic_store_explicit(&r->peer_permissions, new, memory_order_release);
     if (old != NULL)

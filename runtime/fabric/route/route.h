@@ -360,7 +360,7 @@ void route_apply_settings(struct route *r);
 bool route_permits_subject(const struct codec_permission *p, slice subject);
 /* Returns whether `p` (may be NULL) lets a message cross. The interest in it may be wider than the lists. */
 bool route_permits_message(const struct codec_permission *p, slice subject);
-/* Returns a copy of the permissions in one allocation, or NULL on allocation failure. */
+/* Returns a copy of the permissions in one allocation. */
 struct route_permissions *route_permissions_new(const struct codec_permission *import,
                                                 const struct codec_permission *export);
 /* [any loop, online] Returns the current permissions, valid for this turn. */

@@ -97,12 +97,7 @@ void start_account_purge(struct js_call *call)
     struct catalog_account *a = catalog_account(call->api->options.meta, name);
     while (a != NULL && a->streams.count > 0)
         catalog_stream_drop(a->streams.items[a->streams.count - 1].value);
-    struct js_task *task = call_tasks(call, JS_ACCOUNT_PURGE, 1);
-    if (task == NULL) {
-        call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
-        return;
-    }
-    task->account = name;
+    call_tasks(call, JS_ACCOUNT_PURGE, 1)->account = name;
     call_run(call);
 }
 

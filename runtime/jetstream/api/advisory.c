@@ -26,20 +26,20 @@ struct advisory {
 };
 
 /* Starts an advisory on PREFIX event [. stream] and writes its members up to `timestamp`. Returns false if
- * the subject has no subscriber or an allocation fails. */
+ * the subject has no subscriber. */
 static bool begin_any(struct advisory *a, const struct js_api *api, slice account, const char *event,
                       slice stream, const char *type, int64_t now)
 {
     const struct js_api_sink *sink = &api->options.sink;
     char id[JS_ID_LEN], full[96];
-    *a = (struct advisory){.api = api, .account = account, .subject = js_out()};
+    *a = (struct advisory){.api = api, .account = account, .subject = MUST_OUT};
     codec_out_put(&a->subject, SLICE_LIT(PREFIX));
     codec_out_put(&a->subject, slice_str(event));
     if (stream.len > 0) {
         codec_out_byte(&a->subject, '.');
         codec_out_put(&a->subject, stream);
     }
-    if (!codec_out_ok(&a->subject) || !sink->interest(sink->ctx, account, codec_out_slice(&a->subject))) {
+    if (!sink->interest(sink->ctx, account, codec_out_slice(&a->subject))) {
         free(a->subject.ptr);
         return false;
     }

@@ -378,10 +378,8 @@ struct catalog_consumer *call_need_consumer(struct js_call *call)
 
 struct js_task *call_tasks(struct js_call *call, enum js_task_kind kind, size_t count)
 {
-    call->tasks = calloc(count, sizeof(*call->tasks));
-    call->texts = calloc(count, sizeof(*call->texts));
-    if (call->tasks == NULL || call->texts == NULL)
-        return NULL;
+    call->tasks = must_calloc(count, sizeof(*call->tasks));
+    call->texts = must_calloc(count, sizeof(*call->texts));
     call->api->tasks += count - call->task_room;
     call->task_count = call->task_room = count;
     for (size_t i = 0; i < count; i++) {
@@ -414,31 +412,27 @@ void call_run(struct js_call *call)
 
 void call_run_one(struct js_call *call, enum js_task_kind kind)
 {
-    if (call_tasks(call, kind, 1) == NULL)
-        call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
-    else
-        call_run(call);
+    call_tasks(call, kind, 1);
+    call_run(call);
 }
 
 void call_refuse_at_leader(struct js_call *call)
 {
     if (!call->api->options.clustered || call->route->asked != JS_SCOPE_CONSUMER ||
-        call_consumer(call) == NULL || call_tasks(call, JS_CONSUMER_REFUSE, 1) == NULL) {
+        call_consumer(call) == NULL) {
         call_refuse(call);
         return;
     }
-    call->tasks->refusal = &call->failure;
+    call_tasks(call, JS_CONSUMER_REFUSE, 1)->refusal = &call->failure;
     call_run(call);
 }
 
-bool call_reserve_task(struct js_call *call, enum js_task_kind kind)
+void call_reserve_task(struct js_call *call, enum js_task_kind kind)
 {
     size_t size = call->api->options.task_room;
     struct js_task *task = call_tasks(call, kind, 1);
-    if (task != NULL && (size == 0 || (task->room = malloc(size)) != NULL))
-        return true;
-    call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
-    return false;
+    if (size > 0)
+        task->room = must_malloc(size);
 }
 
 const struct js_api_request *js_task_request(const struct js_task *task)

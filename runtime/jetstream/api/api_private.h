@@ -125,18 +125,17 @@ struct catalog_consumer *call_need_consumer(struct js_call *);
  * its metadata could be read. */
 bool call_stream_has_failed(const struct js_call *);
 
-/* Allocates `count` tasks with the call's account, names and subjects, for the caller to complete. The
- * call owns them. Returns NULL on allocation failure, without ending the call. */
+/* Allocates `count` tasks with the call's account, names and subjects, for the caller to complete. The call
+ * owns them. */
 struct js_task *call_tasks(struct js_call *, enum js_task_kind, size_t count);
 /* Passes the tasks to the sink. The call may have ended when this returns. */
 void call_run(struct js_call *);
-/* Allocates and runs one task that needs no further fields, or ends the call with an error. */
+/* Allocates and runs one task that needs no further fields. */
 void call_run_one(struct js_call *, enum js_task_kind);
 /* Works like call_refuse, but of a consumer's replicas only the leader replies. */
 void call_refuse_at_leader(struct js_call *);
-/* Allocates one task with its `room`, so that call_run needs no memory. Otherwise it ends the call with an
- * error, and returns false. */
-bool call_reserve_task(struct js_call *, enum js_task_kind);
+/* Allocates one task with its `room`, so that call_run needs no memory. */
+void call_reserve_task(struct js_call *, enum js_task_kind);
 
 /* These four functions end the call. */
 void call_refuse(struct js_call *);                    /* replies with call->failure */

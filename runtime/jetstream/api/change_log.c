@@ -64,7 +64,7 @@ static void log_change(const struct js_api *api, const struct change *c, bool is
     struct log *log = api->options.change_log;
     uint8_t room[CLIENT_INFO_ROOM];
     struct client_info who = {.account = is_of_system ? api->options.system_account : c->account};
-    struct codec_out line = js_out();
+    SCOPED_OUT line = MUST_OUT;
     if (log == NULL || (c->requester.len == 0 && !is_of_system))
         return;
     /* A description that cannot be read must not hide the change. */
@@ -75,16 +75,14 @@ static void log_change(const struct js_api *api, const struct change *c, bool is
     const size_t prefix = line.len;
     codec_out_put(&line, slice_str(c->action));
     put_user(&line, &who);
-    if (codec_out_ok(&line) && !log_count_repeat(log, LOG_INF, codec_out_slice(&line))) {
+    if (!log_count_repeat(log, LOG_INF, codec_out_slice(&line))) {
         line.len = prefix;
         put_line(&line, c, &who);
-        if (codec_out_ok(&line))
-            log_text_about(
-                log, LOG_INF,
-                (struct log_names){.account = c->account, .stream = c->stream, .consumer = c->consumer},
-                codec_out_slice(&line));
+        log_text_about(
+            log, LOG_INF,
+            (struct log_names){.account = c->account, .stream = c->stream, .consumer = c->consumer},
+            codec_out_slice(&line));
     }
-    free(line.ptr);
 }
 
 /* Returns the action of a task that has succeeded, or NULL if it needs no line. */

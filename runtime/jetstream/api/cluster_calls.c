@@ -54,10 +54,6 @@ static void replace(struct js_call *call, bool wait)
         return;
     }
     struct js_task *task = call_tasks(call, JS_REPLACE_PEER, 1);
-    if (task == NULL) {
-        call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
-        return;
-    }
     task->replace = (struct js_replace_request){.peer = b->peer, .wait = wait};
     call_run(call);
 }
@@ -101,13 +97,9 @@ void call_step_down(struct js_call *call)
     static const struct step_down_body anybody = {.has_placement = false};
     const struct step_down_body *b =
         js_body_is_json(call->r.data) ? js_body_read(call, &step_down_table, true) : &anybody;
-    struct js_task *task = b == NULL ? NULL : call_tasks(call, JS_STEP_DOWN, 1);
     if (b == NULL)
         return;
-    if (task == NULL) {
-        call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
-        return;
-    }
+    struct js_task *task = call_tasks(call, JS_STEP_DOWN, 1);
     task->step_down = (struct js_step_down_request){b->has_placement, b->placement};
     call_run(call);
 }

@@ -151,11 +151,9 @@ static void choose_consumer_name(struct js_call *call, const struct catalog_stre
 static bool run_with_config(struct js_call *call, enum js_task_kind kind, const struct catalog_consumer *c)
 {
     struct consumer_config copy;
-    struct js_task *task = consumer_config_copy(&copy, &c->config) ? call_tasks(call, kind, 1) : NULL;
-    if (task == NULL) {
-        consumer_config_free(&copy);
+    if (!consumer_config_copy(&copy, &c->config))
         return false;
-    }
+    struct js_task *task = call_tasks(call, kind, 1);
     task->consumer_config = copy;
     task->created = c->created;
     call->serial = c->serial;
@@ -186,14 +184,14 @@ static bool uses_streams_subject(const struct consumer_config *c, const struct s
 static bool copy_with_settings(struct consumer_config *own, struct consumer_config config,
                                const struct codec_json_map *old, const struct stream_config *stream)
 {
-    struct codec_json_pair room[CONSUMER_SETTINGS], *pinned = NULL, *inherited = NULL;
+    struct codec_json_pair room[CONSUMER_SETTINGS];
     const struct codec_json_map offered = consumer_settings_offered(&config, stream, room);
     bool pins = js_metadata_get(&config.metadata, JS_PIN_KEY).len == 0 &&
                 js_metadata_get(old, JS_PIN_KEY).len == 0 && consumer_settings_override(&config, old, stream);
     struct codec_json_pair *kept = js_metadata_keep_settings(&config.metadata, old, &offered);
-    bool copied = kept != NULL && (!pins || (pinned = js_metadata_pin(&config.metadata)) != NULL) &&
-                  consumer_settings_inherit(&config, stream, &inherited) &&
-                  consumer_config_copy(own, &config);
+    struct codec_json_pair *pinned = pins ? js_metadata_pin(&config.metadata) : NULL;
+    struct codec_json_pair *inherited = consumer_settings_inherit(&config, stream);
+    bool copied = consumer_config_copy(own, &config);
     free(inherited);
     free(pinned);
     free(kept);
@@ -228,20 +226,17 @@ static enum catalog_verdict put_consumer_in_catalog(struct js_call *call, struct
     else if (!call_may_create(call))
         return CATALOG_REFUSED;
     struct consumer_config own;
-    struct codec_json_pair *marked = NULL;
     bool counted = (config.direct || config.sourcing) &&
                    (*c != NULL ? catalog_consumer_is_counted(*c)
                                : js_requester_is_client(call->r.client, catalog_charges_leaf_nodes(s)));
-    if (counted)
-        marked = js_metadata_mark_counted(&config.metadata);
+    struct codec_json_pair *marked = counted ? js_metadata_mark_counted(&config.metadata) : NULL;
     const bool granted = is_granted(call, b, *c);
     struct codec_json_pair *with_grant = granted ? js_metadata_mark_granted(&config.metadata) : NULL;
     const struct codec_json_map old = *c != NULL ? (*c)->config.metadata : (struct codec_json_map){0};
     /* A repeated create must match, although the stream's settings may have changed since the first one. */
     const struct stream_config defaults = {
         .metadata = *c != NULL && b->action == ACTION_CREATE ? old : s->config.metadata};
-    bool copied = (!counted || marked != NULL) && (!granted || with_grant != NULL) &&
-                  copy_with_settings(&own, config, &old, &defaults);
+    bool copied = copy_with_settings(&own, config, &old, &defaults);
     free(with_grant);
     free(marked);
     if (!copied) {
@@ -355,7 +350,8 @@ void start_consumer_delete(struct js_call *call)
         call_fail(call, JS_ERR_STREAM_NOT_FOUND);
     else if (c == NULL)
         call_fail(call, JS_ERR_CONSUMER_NOT_FOUND);
-    else if (call_reserve_task(call, JS_CONSUMER_DELETE)) {
+    else {
+        call_reserve_task(call, JS_CONSUMER_DELETE);
         call->is_ephemeral = c->config.durable_name.len == 0;
         catalog_consumer_drop(c);
         call_run(call);

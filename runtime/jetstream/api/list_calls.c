@@ -1,4 +1,5 @@
 /* Requests for the names or infos of streams and consumers, one page at a time. */
+#include "base/must.h"
 #include "jetstream/api/api_private.h"
 #include "jetstream/config/fields.h"
 #include <midge/subject.h>
@@ -135,8 +136,8 @@ struct absent {
 
 static void absent_begin(struct absent *a)
 {
-    a->missing = js_out();
-    a->offline = js_out();
+    a->missing = MUST_OUT;
+    a->offline = MUST_OUT;
     a->names = codec_json_writer_on(&a->missing);
     a->reasons = codec_json_writer_on(&a->offline);
     a->count = 0;
@@ -153,24 +154,21 @@ static void absent_add(struct absent *a, slice name, const char *why)
     codec_json_string(&a->reasons, slice_str(why));
 }
 
-/* Puts its members into call->tail, which follows the list. Returns false on allocation failure. */
-static bool absent_end(struct js_call *call, struct absent *a)
+/* Puts its members into call->tail, which follows the list. */
+static void absent_end(struct js_call *call, struct absent *a)
 {
-    bool ok = true;
     if (a->count > 0) {
         codec_json_array_end(&a->names);
         codec_json_object_end(&a->reasons);
-        call->tail = js_out();
+        call->tail = MUST_OUT;
         struct codec_json_writer w = codec_json_writer_on(&call->tail);
         codec_json_key(&w, SLICE_LIT("missing"));
         codec_json_raw(&w, codec_out_slice(&a->missing));
         codec_json_key(&w, SLICE_LIT("offline"));
         codec_json_raw(&w, codec_out_slice(&a->offline));
-        ok = codec_out_ok(&a->missing) && codec_out_ok(&a->offline) && codec_out_ok(&call->tail);
     }
     free(a->missing.ptr);
     free(a->offline.ptr);
-    return ok;
 }
 
 /* Adds the stored streams that could not be recovered to the first page of all streams. Their subjects are
@@ -218,10 +216,8 @@ void start_stream_names(struct js_call *call)
     struct absent absent;
     absent_begin(&absent);
     add_failed_streams(call, &p, &absent);
-    if (absent_end(call, &absent))
-        answer_names(call, &p, "streams", true);
-    else
-        call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
+    absent_end(call, &absent);
+    answer_names(call, &p, "streams", true);
 }
 
 /* Admits the call, parses the paging request and finds the stream, which may be offline. An unknown stream is
@@ -265,11 +261,7 @@ static void run_info_tasks(struct js_call *call, const struct page *p, enum js_t
     for (size_t i = 0; i < p->count; i++)
         room += p->items[i].name.len;
     struct js_task *tasks = call_tasks(call, kind, p->count + 1);
-    uint8_t *to = call->names = malloc(room + 1);
-    if (tasks == NULL || to == NULL) {
-        call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
-        return;
-    }
+    uint8_t *to = call->names = must_malloc(room + 1);
     absent_begin(&absent);
     for (size_t i = 0; i < p->count; i++) {
         slice name = p->items[i].name;
@@ -285,10 +277,7 @@ static void run_info_tasks(struct js_call *call, const struct page *p, enum js_t
     }
     if (kind == JS_STREAM_INFO)
         add_failed_streams(call, p, &absent);
-    if (!absent_end(call, &absent)) {
-        call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
-        return;
-    }
+    absent_end(call, &absent);
     call->task_count = n;
     call_run(call);
 }
@@ -297,7 +286,7 @@ static void run_info_tasks(struct js_call *call, const struct page *p, enum js_t
  * already begins with that array, and its names follow these. */
 static void add_missing_names(struct js_call *call)
 {
-    struct codec_out tail = js_out();
+    struct codec_out tail = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&tail);
     codec_json_key(&w, SLICE_LIT("missing"));
     codec_json_array(&w);
@@ -320,9 +309,9 @@ static void add_missing_names(struct js_call *call)
 static void answer_list(struct js_call *call, const char *list)
 {
     struct codec_out out;
-    if (call->silent != NULL && codec_out_ok(&call->tail))
+    if (call->silent != NULL)
         add_missing_names(call);
-    bool whole = call->failure.error == JS_OK && codec_out_ok(&call->tail);
+    bool whole = call->failure.error == JS_OK;
     for (size_t i = 0; i < call->task_count; i++)
         whole &= codec_out_ok(&call->texts[i]);
     if (!whole) {
@@ -392,10 +381,10 @@ void gather_consumer(struct js_call *call, size_t task, const struct js_task_res
             answer->failure->error == JS_ERR_CLUSTER_INCOMPLETE ||
             (answer->failure->error == JS_ERR_STREAM_GENERAL && !js_failure_is_memory(answer->failure));
         if (exists && call->silent == NULL)
-            call->silent = calloc(call->task_count, sizeof(*call->silent));
-        if (exists && call->silent != NULL)
+            call->silent = must_calloc(call->task_count, sizeof(*call->silent));
+        if (exists)
             call->silent[task] = true;
-        else if (exists || js_failure_is_memory(answer->failure))
+        else if (js_failure_is_memory(answer->failure))
             call->failure = *answer->failure; /* The list would lack this entry without saying so. */
         if (answer->object.len == 0)
             return;

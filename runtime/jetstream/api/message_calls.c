@@ -36,10 +36,6 @@ void start_msg_get(struct js_call *call)
     if (call_need_stream(call) == NULL)
         return;
     struct js_task *task = call_tasks(call, JS_MSG_GET, 1);
-    if (task == NULL) {
-        call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
-        return;
-    }
     task->get =
         (struct js_get_request){.seq = b->seq,
                                 .last_by_subj = b->last_by_subj,
@@ -146,10 +142,6 @@ void start_msg_delete(struct js_call *call)
         return;
     }
     struct js_task *task = call_tasks(call, JS_MSG_DELETE, 1);
-    if (task == NULL) {
-        call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
-        return;
-    }
     task->remove = (struct js_remove_request){b->seq, !b->no_erase};
     call_run(call);
 }

@@ -70,8 +70,7 @@ static bool may_call(const struct judge *j, const struct stream_source *o, const
 {
     const struct targets_call external = {.prefixes = {api_of(j, o)}};
     SCOPED_OUT text = js_format("%s%.*s%s%.*s", call, LOG_SLICE(o->name), rest, LOG_SLICE(filter));
-    return codec_out_ok(&text) &&
-           targets_may_call(j->check, o->external.api.len > 0 ? &external : j->call, codec_out_slice(&text));
+    return targets_may_call(j->check, o->external.api.len > 0 ? &external : j->call, codec_out_slice(&text));
 }
 
 /* Returns whether `holds` is true of one of the calls for that stream, with or without further tokens. */
@@ -82,7 +81,7 @@ static bool holds_for_a_call(const struct judge *j, slice api, const char *const
     for (size_t i = 0; !found && calls[i / 2] != NULL; i++) {
         SCOPED_OUT call = js_format("%.*s.%s.%.*s%s", LOG_SLICE(api), calls[i / 2], LOG_SLICE(stream),
                                     i % 2 == 0 ? "" : ".>");
-        found = !codec_out_ok(&call) || holds(j->check->permissions, codec_out_slice(&call));
+        found = holds(j->check->permissions, codec_out_slice(&call));
     }
     return found;
 }
@@ -502,24 +501,18 @@ static bool may_ask_for_next(struct judge *j)
 {
     struct targets_check *c = j->check;
     const slice stream = j->call->stream, name = j->call->rest;
-    struct codec_out local =
-                         js_format("$JS.API.CONSUMER.MSG.NEXT.%.*s.%.*s", LOG_SLICE(stream), LOG_SLICE(name)),
-                     far = js_format("$JS.*.API.CONSUMER.MSG.NEXT.%.*s.%.*s", LOG_SLICE(stream),
-                                     LOG_SLICE(name));
-    const slice pull = codec_out_ok(&local) && codec_out_ok(&far) ? codec_out_slice(&local) : SLICE_EMPTY;
-    bool allowed = pull.len > 0 && permissions_publish(c->permissions, NULL, pull);
-    if (pull.len > 0 && !allowed) {
+    SCOPED_OUT local = js_format("$JS.API.CONSUMER.MSG.NEXT.%.*s.%.*s", LOG_SLICE(stream), LOG_SLICE(name)),
+               far = js_format("$JS.*.API.CONSUMER.MSG.NEXT.%.*s.%.*s", LOG_SLICE(stream), LOG_SLICE(name));
+    const slice pull = codec_out_slice(&local);
+    bool allowed = permissions_publish(c->permissions, NULL, pull);
+    if (!allowed) {
         const bool is_here = find_consumer(j, name);
         allowed = ((!is_here || c->leaf_subject.len > 0) &&
                    permissions_call_some_domain(c->permissions, codec_out_slice(&far))) ||
                   (!is_here && may_import(c, pull));
     }
-    allowed =
-        allowed || targets_refuse(c, "+NXT for", name, READS "it is a pull, so it needs \"%.*s\" in publish",
-                                  LOG_SLICE(pull));
-    free(local.ptr);
-    free(far.ptr);
-    return allowed;
+    return allowed || targets_refuse(c, "+NXT for", name,
+                                     READS "it is a pull, so it needs \"%.*s\" in publish", LOG_SLICE(pull));
 }
 
 static bool allows_for_consumer(void *judge, const struct effect *e)

@@ -166,8 +166,7 @@ static bool may_call(const struct request *r, slice domain, const char *call, sl
     SCOPED_OUT to = domain.len > 0
                         ? js_format("$JS.%.*s.API%s%.*s", LOG_SLICE(domain), call, LOG_SLICE(names))
                         : js_format("%.*s%s%.*s", LOG_SLICE(prefix), call, LOG_SLICE(names));
-    return codec_out_ok(&to) &&
-           all_mapped(r->account, codec_out_slice(&to), r->publisher->allows, r->publisher->ctx);
+    return all_mapped(r->account, codec_out_slice(&to), r->publisher->allows, r->publisher->ctx);
 }
 
 struct redrive_body {
@@ -233,8 +232,7 @@ static bool screen_restore(struct request *r)
                               targets_go_to_other_account(account_share(r->account), r->m->subject);
     SCOPED_OUT list = js_format("[{\"delivers\":%d,%.*s%c%.*s", delivers, LOG_SLICE(slice_from(own, 1)),
                                 before.len > 0 ? ',' : ']', LOG_SLICE(slice_from(before, 1)));
-    if (!codec_out_ok(&list) || list.len > CHECKED_MAX ||
-        (recorded.len > 0 && !slice_starts(before, SLICE_LIT("[")))) {
+    if (list.len > CHECKED_MAX || (recorded.len > 0 && !slice_starts(before, SLICE_LIT("[")))) {
         mark(r, CLIENT_INFO_CHECKED, delivers == DELIVERS_BY_LISTS ? NOTHING_ALLOWED : REFUSED);
     } else {
         codec_base64_encode(codec_out_slice(&list), CODEC_BASE64_STD, room);
@@ -286,9 +284,9 @@ bool js_screen_tells_denials(const struct permissions *p)
 
 static void mark_denied(struct request *r)
 {
-    SCOPED_OUT entries = js_out();
+    SCOPED_OUT entries = MUST_OUT;
     permissions_put_denied(r->publisher->permissions, SLICE_EMPTY, &entries);
-    slice rest = codec_out_ok(&entries) ? codec_out_slice(&entries) : SLICE_LIT(" >");
+    slice rest = codec_out_slice(&entries);
     while (rest.len > 0) {
         const uint8_t *end = memchr(rest.ptr + 1, ' ', rest.len - 1);
         const size_t len = end != NULL ? (size_t)(end - rest.ptr) : rest.len;

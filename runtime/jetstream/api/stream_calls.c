@@ -27,11 +27,9 @@ static struct catalog_stream *same_stream(const struct js_call *call)
 static bool run_with_config(struct js_call *call, enum js_task_kind kind, const struct catalog_stream *s)
 {
     struct stream_config copy;
-    struct js_task *task = stream_config_copy(&copy, &s->config) ? call_tasks(call, kind, 1) : NULL;
-    if (task == NULL) {
-        stream_config_free(&copy);
+    if (!stream_config_copy(&copy, &s->config))
         return false;
-    }
+    struct js_task *task = call_tasks(call, kind, 1);
     task->stream_config = copy;
     if (kind == JS_STREAM_CREATE && !call->api->options.clustered)
         task->created = s->created; /* A stream that could not be recovered keeps its time. */
@@ -71,8 +69,8 @@ static bool keep_settings(struct js_call *call, struct stream_config *next)
     const struct codec_json_map none = {0};
     struct codec_json_pair *merged =
         js_metadata_keep_settings(&view.metadata, s != NULL ? &s->config.metadata : &none, &none);
-    bool ok = merged != NULL;
-    if (ok && js_metadata_settings_digest(&view.metadata) != js_metadata_settings_digest(&next->metadata) &&
+    bool ok = true;
+    if (js_metadata_settings_digest(&view.metadata) != js_metadata_settings_digest(&next->metadata) &&
         (ok = stream_config_copy(&copy, &view))) {
         stream_config_free(next);
         *next = copy;
@@ -208,8 +206,7 @@ void start_stream_delete(struct js_call *call)
         call_fail(call, JS_ERR_STREAM_NOT_FOUND);
         return;
     }
-    if (!call_reserve_task(call, JS_STREAM_DELETE))
-        return;
+    call_reserve_task(call, JS_STREAM_DELETE);
     if (s != NULL)
         catalog_stream_drop(s);
     call_run(call);
@@ -251,10 +248,6 @@ void start_stream_info(struct js_call *call)
     if (s == NULL)
         return;
     struct js_task *task = call_tasks(call, JS_STREAM_INFO, 1);
-    if (task == NULL) {
-        call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
-        return;
-    }
     call->serial = s->serial;
     call->offset = b->offset > 0 ? (uint64_t)b->offset : 0;
     task->info =
@@ -329,10 +322,6 @@ void start_stream_purge(struct js_call *call)
         return;
     }
     struct js_task *task = call_tasks(call, JS_STREAM_PURGE, 1);
-    if (task == NULL) {
-        call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
-        return;
-    }
     task->purge = (struct js_purge_request){b->filter, b->seq, b->keep};
     if (stream_traits_of(&s->config).has_queues)
         task->purge.filter = mqtt_hooks.queues.purge_filter(b->filter);

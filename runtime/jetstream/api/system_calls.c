@@ -43,13 +43,9 @@ static void start_server_departure(struct js_call *call, bool wait)
         return;
     }
     const struct server_body *b = js_body_read(call, wait ? &evacuate_table : &remove_table, true);
-    struct js_task *task = b == NULL ? NULL : call_tasks(call, JS_SERVER_REMOVE, 1);
     if (b == NULL)
         return;
-    if (task == NULL) {
-        call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
-        return;
-    }
+    struct js_task *task = call_tasks(call, JS_SERVER_REMOVE, 1);
     task->replace =
         (struct js_replace_request){.peer = b->peer,
                                     .id = b->peer_id,
@@ -100,14 +96,12 @@ static bool admit_for_account(struct js_call *call, const char *before, slice *a
 
 static struct js_task *task_for(struct js_call *call, enum js_task_kind kind, slice account)
 {
-    struct js_task *task =
-        catalog_account(call->api->options.meta, account) == NULL ? NULL : call_tasks(call, kind, 1);
-    if (task != NULL)
-        task->account = account;
-    else if (catalog_account(call->api->options.meta, account) == NULL)
+    if (catalog_account(call->api->options.meta, account) == NULL) {
         call_fail(call, JS_ERR_NO_ACCOUNT);
-    else
-        call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
+        return NULL;
+    }
+    struct js_task *task = call_tasks(call, kind, 1);
+    task->account = account;
     return task;
 }
 

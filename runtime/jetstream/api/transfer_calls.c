@@ -71,10 +71,6 @@ void start_stream_snapshot(struct js_call *call)
         return;
     }
     struct js_task *task = call_tasks(call, JS_STREAM_SNAPSHOT, 1);
-    if (task == NULL) {
-        call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
-        return;
-    }
     int64_t chunk = clamp(b->chunk_size, CHUNK_DEFAULT, CHUNK_LEAST, CHUNK_MOST);
     task->snapshot =
         (struct js_snapshot_request){.deliver_subject = b->deliver_subject,
@@ -190,14 +186,12 @@ void start_stream_restore(struct js_call *call)
         call_refuse(call);
         return;
     }
-    struct js_task *task =
-        stream_config_copy(&copy, &s->config) ? call_tasks(call, JS_STREAM_RESTORE, 1) : NULL;
-    if (task == NULL) {
-        stream_config_free(&copy);
+    if (!stream_config_copy(&copy, &s->config)) {
         catalog_stream_drop(s);
         call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
         return;
     }
+    struct js_task *task = call_tasks(call, JS_STREAM_RESTORE, 1);
     task->stream_config = copy;
     task->restore = (struct js_restore_request){.bytes = bytes};
     (void)codec_headers_get_unchecked(call->r.hdr, SLICE_LIT(JS_HOME_HEADER), &task->restore.cluster);

@@ -139,8 +139,7 @@ bool apply_logs(struct store_change *c, void (*warn)(void *ctx, const char *line
     if (!c->found.owner.member || !c->found.has_meta_group)
         return true;
     struct meta_engine *table = meta_engine_new(SLICE_EMPTY, &(struct meta_sink){.ctx = NULL});
-    enum store_rc rc =
-        table == NULL ? STORE_NO_MEMORY : root_replay_groups(c->root, c->found.owner.system_account);
+    enum store_rc rc = root_replay_groups(c->root, c->found.owner.system_account);
     if (rc == STORE_OK)
         rc = read_table(&p, table);
     const bool may_apply = rc == STORE_OK && check_tiers(c, table);

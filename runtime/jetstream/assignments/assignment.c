@@ -317,7 +317,7 @@ static void compress_entry(struct codec_out *out, slice json)
 size_t consumer_assignment_write(struct codec_out *out, enum meta_op op, const struct consumer_assignment *a)
 {
     struct consumer_assignment shown = *a;
-    struct codec_out config = js_out(), json = js_out();
+    SCOPED_OUT config = js_out(), json = js_out();
     hide_secrets(&shown.client);
     /* Only the compressed entry carries the initial state, which is outdated by the time of a later entry. */
     if (op != META_ASSIGN_CONSUMER_COMPRESSED)
@@ -337,8 +337,6 @@ size_t consumer_assignment_write(struct codec_out *out, enum meta_op op, const s
     }
     if (!codec_out_ok(&config) || !codec_out_ok(&json))
         fail(out);
-    free(config.ptr);
-    free(json.ptr);
     return json.len;
 }
 

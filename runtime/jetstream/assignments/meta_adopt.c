@@ -45,7 +45,7 @@ static void put_compressed_request(struct codec_out *out, slice json)
 size_t meta_consumer_request_write(struct codec_out *out, const struct asset_stream *s, slice name,
                                    int64_t created, const struct consumer_config *c, slice state)
 {
-    struct codec_out config = js_out(), json = js_out();
+    SCOPED_OUT config = js_out(), json = js_out();
     struct codec_json_writer w = codec_json_writer_on(&config);
     if (c != NULL)
         consumer_config_write(&w, c);
@@ -64,8 +64,6 @@ size_t meta_consumer_request_write(struct codec_out *out, const struct asset_str
         put_compressed_request(out, codec_out_slice(&json));
     else
         codec_out_put(out, codec_out_slice(&json));
-    free(config.ptr);
-    free(json.ptr);
     return json.len;
 }
 

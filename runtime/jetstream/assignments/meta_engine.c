@@ -146,10 +146,7 @@ void meta_node_put_consumer(struct consumer_node *c, struct consumer_assignment 
 struct meta_engine *meta_engine_new(slice self, const struct meta_sink *sink)
 {
     struct meta_engine *e = must_calloc(1, sizeof(*e));
-    if (self.len > sizeof(e->id)) {
-        free(e);
-        return NULL;
-    }
+    assert(self.len <= sizeof(e->id));
     e->sink = *sink;
     e->self = slice_make(memcpy(e->id, slice_ptr(self), self.len), self.len);
     return e;
@@ -174,20 +171,15 @@ static void fork_stream(struct names *accounts, const struct stream_node *from)
 struct meta_engine *meta_engine_fork(const struct meta_engine *e, const struct meta_sink *sink)
 {
     struct meta_engine *copy = meta_engine_new(e->self, sink);
-    bool ok = copy != NULL;
-    for (size_t i = 0; ok && i < e->accounts.count; i++) {
+    for (size_t i = 0; i < e->accounts.count; i++) {
         const struct account_node *a = e->accounts.items[i].value;
-        for (size_t j = 0; ok && j < a->streams.count; j++) {
+        for (size_t j = 0; j < a->streams.count; j++) {
             const struct stream_node *s = stream_node_at(a, j);
             if (s->shown.now != NULL)
                 fork_stream(&copy->accounts, s);
-            ok = true;
         }
     }
-    if (ok)
-        return copy;
-    meta_engine_free(copy);
-    return NULL;
+    return copy;
 }
 
 void meta_engine_free(struct meta_engine *e)
@@ -256,12 +248,12 @@ void meta_engine_note_restored(struct meta_engine *e, slice account, slice strea
     stream_now(find_stream(e, account, stream))->recovered = true;
 }
 
-static bool assign_stream(struct meta_engine *e, struct stream_assignment *a, bool update)
+static void assign_stream(struct meta_engine *e, struct stream_assignment *a, bool update)
 {
     struct stream_node *s = find_stream(e, client_info_owner(&a->client), a->config.name);
     if (update && (s == NULL || s->shown.now == NULL)) { /* An update of a deleted stream is ignored. */
         stream_assignment_free(a);
-        return true;
+        return;
     }
     s = need_stream(e, a);
     const struct stream_assignment *old = s->shown.now;
@@ -271,12 +263,13 @@ static bool assign_stream(struct meta_engine *e, struct stream_assignment *a, bo
         e->old_entries || (old == NULL && is_old_restore) ||
         (old != NULL && (old->recovered || old->predates_start) && stays_member(e, &old->group, &a->group));
     meta_node_put_stream(s, a);
-    return e->staged || meta_report_stream(e, s);
+    if (!e->staged)
+        meta_report_stream(e, s);
 }
 
 /* Applies the removal of a stream. It is reported even if the table lacks the stream, which may be on disk
  * after a restart. Of several staged removals the first is kept, because this server may have that stream. */
-static bool remove_stream(struct meta_engine *e, struct stream_assignment *a)
+static void remove_stream(struct meta_engine *e, struct stream_assignment *a)
 {
     struct stream_node *s = need_stream(e, a);
     for (size_t i = 0; i < s->shown.consumers.count; i++)
@@ -286,26 +279,25 @@ static bool remove_stream(struct meta_engine *e, struct stream_assignment *a)
         s->removed = a;
     else
         stream_assignment_free(a);
-    return e->staged || meta_report_stream(e, s);
+    if (!e->staged)
+        meta_report_stream(e, s);
 }
 
-/* Finds or creates a consumer's node. Returns NULL, with `*gone` set, if its stream does not exist. */
+/* Finds or creates a consumer's node. Returns NULL if its stream does not exist. */
 static struct consumer_node *need_consumer(const struct meta_engine *e, const struct consumer_assignment *a,
-                                           struct stream_node **s, bool *gone)
+                                           struct stream_node **s)
 {
     *s = find_stream(e, client_info_owner(&a->client), a->stream_name);
-    *gone = *s == NULL || (*s)->shown.now == NULL;
-    return *gone ? NULL : meta_node_consumer(*s, a->name);
+    return *s == NULL || (*s)->shown.now == NULL ? NULL : meta_node_consumer(*s, a->name);
 }
 
-static bool assign_consumer(struct meta_engine *e, struct consumer_assignment *a)
+static void assign_consumer(struct meta_engine *e, struct consumer_assignment *a)
 {
     struct stream_node *s;
-    bool gone;
-    struct consumer_node *c = need_consumer(e, a, &s, &gone);
+    struct consumer_node *c = need_consumer(e, a, &s);
     if (c == NULL) {
         consumer_assignment_free(a);
-        return gone;
+        return;
     }
     const struct consumer_assignment *old = c->shown.now;
     a->predates_start = e->old_entries || (old != NULL && (old->recovered || old->predates_start) &&
@@ -313,18 +305,16 @@ static bool assign_consumer(struct meta_engine *e, struct consumer_assignment *a
     meta_node_put_consumer(c, a);
     if (!e->staged)
         meta_report_consumer(e, s, c);
-    return true;
 }
 
-static bool remove_consumer(struct meta_engine *e, struct consumer_assignment *a)
+static void remove_consumer(struct meta_engine *e, struct consumer_assignment *a)
 {
     struct stream_node *s;
-    bool gone;
-    struct consumer_node *c = need_consumer(e, a, &s, &gone);
+    struct consumer_node *c = need_consumer(e, a, &s);
     /* Ignore the removal if the name now belongs to a newer consumer. */
     if (c == NULL || (c->shown.now != NULL && consumer_is_another(c->shown.now, a))) {
         consumer_assignment_free(a);
-        return gone || c != NULL;
+        return;
     }
     meta_node_put_consumer(c, NULL);
     if (c->removed == NULL)
@@ -333,7 +323,6 @@ static bool remove_consumer(struct meta_engine *e, struct consumer_assignment *a
         consumer_assignment_free(a);
     if (!e->staged)
         meta_report_consumer(e, s, c);
-    return true;
 }
 
 static bool apply_stream(struct meta_engine *e, enum meta_op op, slice body, struct js_failure *why)
@@ -342,8 +331,11 @@ static bool apply_stream(struct meta_engine *e, enum meta_op op, slice body, str
     if (a == NULL)
         return meta_engine_fail(e, why);
     a->recovered = e->start;
-    bool ok = op == META_REMOVE_STREAM ? remove_stream(e, a) : assign_stream(e, a, op == META_UPDATE_STREAM);
-    return ok || meta_engine_no_memory(e, why);
+    if (op == META_REMOVE_STREAM)
+        remove_stream(e, a);
+    else
+        assign_stream(e, a, op == META_UPDATE_STREAM);
+    return true;
 }
 
 static bool apply_consumer(struct meta_engine *e, enum meta_op op, slice body, struct js_failure *why)
@@ -352,8 +344,8 @@ static bool apply_consumer(struct meta_engine *e, enum meta_op op, slice body, s
     if (a == NULL)
         return meta_engine_fail(e, why);
     a->recovered = e->start;
-    bool ok = op == META_REMOVE_CONSUMER ? remove_consumer(e, a) : assign_consumer(e, a);
-    return ok || meta_engine_no_memory(e, why);
+    (op == META_REMOVE_CONSUMER ? remove_consumer : assign_consumer)(e, a);
+    return true;
 }
 
 bool meta_engine_apply(struct meta_engine *e, slice entry, struct js_failure *why)

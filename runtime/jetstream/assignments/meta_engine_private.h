@@ -96,9 +96,8 @@ void meta_node_put_consumer(struct consumer_node *, struct consumer_assignment *
 bool meta_engine_fail(struct meta_engine *, struct js_failure *why);
 bool meta_engine_no_memory(struct meta_engine *, struct js_failure *why);
 
-/* Report the changes of one stream or consumer to the sink. The node may be freed. Both return false on
- * allocation failure. */
-bool meta_report_stream(struct meta_engine *, struct stream_node *);
+/* Report the changes of one stream or consumer to the sink. The node may be freed. */
+void meta_report_stream(struct meta_engine *, struct stream_node *);
 void meta_report_consumer(struct meta_engine *, struct stream_node *, struct consumer_node *);
 
 #endif

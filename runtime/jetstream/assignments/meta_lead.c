@@ -13,10 +13,7 @@ struct meta_lead *meta_lead_new(const struct meta_lead_options *options)
     struct meta_lead *l = must_calloc(1, sizeof(*l));
     l->options = *options;
     l->ahead = meta_engine_fork(options->table, &options->follow);
-    if (l->ahead != NULL)
-        return l;
-    free(l);
-    return NULL;
+    return l;
 }
 
 void meta_lead_free(struct meta_lead *l)

@@ -163,7 +163,7 @@ static void clean_stream(struct meta_engine *e, struct stream_node *s)
         meta_node_drop_stream(&e->accounts, s);
 }
 
-bool meta_report_stream(struct meta_engine *e, struct stream_node *s)
+void meta_report_stream(struct meta_engine *e, struct stream_node *s)
 {
     bool gone = s->shown.now == NULL;
     report_stream_gone(e, s);
@@ -172,7 +172,6 @@ bool meta_report_stream(struct meta_engine *e, struct stream_node *s)
         clean_stream(e, s);
     else
         report_consumers(e, s);
-    return true;
 }
 
 void meta_report_consumer(struct meta_engine *e, struct stream_node *s, struct consumer_node *c)
@@ -240,10 +239,9 @@ void meta_engine_defer(struct meta_engine *e)
 bool meta_engine_settle(struct meta_engine *e)
 {
     e->deferred = e->staged = e->start = false;
-    if (!e->failed)
-        each_stream(e, check_all_supported);
     if (e->failed)
         return false;
+    each_stream(e, check_all_supported);
     each_stream(e, report_consumers_gone);
     each_stream(e, report_stream_gone);
     each_stream(e, report_new_stream);

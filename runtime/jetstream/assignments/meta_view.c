@@ -16,11 +16,11 @@ static bool show_stream(struct catalog_account *a, const struct stream_assignmen
     }
     if (!stream_config_copy(&config, &s->config))
         return false;
-    if (m != NULL ? catalog_stream_follow(m, &config)
-                  : catalog_stream_load(a, &config, created, stopped) != NULL)
-        return true;
-    stream_config_free(&config);
-    return false;
+    if (m != NULL)
+        catalog_stream_follow(m, &config);
+    else
+        catalog_stream_load(a, &config, created, stopped);
+    return true;
 }
 
 static bool show_consumer(const struct catalog_account *a, const struct consumer_assignment *c,

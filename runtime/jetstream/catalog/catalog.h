@@ -163,9 +163,8 @@ bool catalog_stream_update(struct catalog_stream *, struct stream_config *config
 void catalog_stream_revert(struct catalog_stream *, uint64_t revision, struct stream_config *old);
 /* Removes and frees the stream with its consumers. */
 void catalog_stream_drop(struct catalog_stream *);
-/* Takes a configuration that the cluster has decided, without validation. Returns false on allocation
- * failure; the caller then keeps the configuration. */
-bool catalog_stream_follow(struct catalog_stream *, struct stream_config *);
+/* Takes a configuration that the cluster has decided, without validation. */
+void catalog_stream_follow(struct catalog_stream *, struct stream_config *);
 
 /* Adds a stream from disk or from the cluster, without validation, and takes its configuration. `offline`
  * is copied and may be NULL. Returns NULL, without taking the configuration, if the name exists or an

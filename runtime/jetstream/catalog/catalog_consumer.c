@@ -183,7 +183,7 @@ bool catalog_consumer_pause(struct catalog_consumer *c, int64_t until, struct co
     next.has_pause_until = until != STORE_TIME_NONE;
     next.pause_until = js_time_at(until);
     struct codec_json_pair *metadata = js_metadata_for_storage(&next.metadata, consumer_config_level(&next));
-    bool ok = metadata != NULL && consumer_config_copy(old, &next);
+    bool ok = consumer_config_copy(old, &next);
     free(metadata);
     if (ok)
         swap_config(c, old);

@@ -76,8 +76,8 @@ bool catalog_check_filters(const struct catalog_stream *s, slice name, const str
         const uint64_t others = count_public(s, false) - (self != NULL && is_counted_as(self, false));
         return others == 0 || js_fail(f, JS_ERR_CONSUMER_WQ_MULTIPLE_UNFILTERED);
     }
-    bool ok =
-        overlap_index_init(&own, filters.items, filters.count) || js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+    bool ok = true;
+    overlap_index_init(&own, filters.items, filters.count);
     for (size_t i = 0; ok && i < s->consumers.count; i++) {
         const struct catalog_consumer *other = s->consumers.items[i].value;
         if (catalog_consumer_is_public(other) && !slice_eq(other->name, name))

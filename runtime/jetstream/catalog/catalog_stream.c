@@ -111,14 +111,6 @@ static bool check_creatable(const struct stream_config *c, struct js_failure *f)
 
 /* ---- lifecycle ---- */
 
-static bool reserve_subjects(struct catalog_account *a, size_t more)
-{
-    pthread_mutex_lock(&a->meta->lock);
-    bool ok = subject_owners_reserve(&a->subject_owners, more);
-    pthread_mutex_unlock(&a->meta->lock);
-    return ok;
-}
-
 static bool is_copy(const struct catalog_stream *s)
 {
     return s->config.has_mirror || s->config.sources.count > 0;
@@ -142,30 +134,25 @@ static void index_stream(struct catalog_stream *s)
         atomic_fetch_add(changes, 1);
 }
 
-/* Enters the stream with its configuration. Returns false on allocation failure. */
-static bool enter(struct catalog_account *a, struct catalog_stream *s, const struct stream_config *c)
+/* Enters the stream with its configuration. */
+static void enter(struct catalog_account *a, struct catalog_stream *s, const struct stream_config *c)
 {
     s->account = a;
     s->config = *c;
     pthread_mutex_lock(&a->meta->lock);
-    bool ok = subject_owners_reserve(&a->subject_owners, c->subjects.count);
-    if (ok) {
-        names_put(&a->streams, s->name, s);
-        index_stream(s);
-    }
+    names_put(&a->streams, s->name, s);
+    index_stream(s);
     pthread_mutex_unlock(&a->meta->lock);
-    return ok;
 }
 
 struct catalog_stream *catalog_stream_load(struct catalog_account *a, struct stream_config *c,
                                            int64_t created, const char *offline)
 {
+    if (catalog_stream(a, c->name) != NULL)
+        return NULL;
     struct catalog_stream *s = must_calloc(1, sizeof(*s) + c->name.len);
     s->name = slice_make(memcpy(s + 1, slice_ptr(c->name), c->name.len), c->name.len);
-    if (catalog_stream(a, c->name) != NULL || !enter(a, s, c)) {
-        free(s);
-        return NULL;
-    }
+    enter(a, s, c);
     s->created = created;
     s->serial = s->revision = ++a->meta->serials;
     s->offline = offline == NULL ? NULL : must_strdup(offline);
@@ -281,9 +268,6 @@ bool catalog_stream_update(struct catalog_stream *s, struct stream_config *next,
         !catalog_check_growth(a, &s->config, next, f) || !check_consumer_limits(s, next, f) ||
         !check_among_others(a, next, f))
         return false;
-    /* Reserve room for the old subjects too, so that a revert cannot fail. */
-    if (!reserve_subjects(a, next->subjects.count + s->config.subjects.count))
-        return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     swap_config(s, next);
     return true;
 }
@@ -295,13 +279,10 @@ void catalog_stream_revert(struct catalog_stream *s, uint64_t revision, struct s
     stream_config_free(old);
 }
 
-bool catalog_stream_follow(struct catalog_stream *s, struct stream_config *c)
+void catalog_stream_follow(struct catalog_stream *s, struct stream_config *c)
 {
-    if (!reserve_subjects(s->account, c->subjects.count))
-        return false;
     swap_config(s, c);
     stream_config_free(c);
-    return true;
 }
 
 void catalog_stream_drop(struct catalog_stream *s)

@@ -1,3 +1,4 @@
+#include "base/array.h"
 #include "jetstream/catalog/subject_owners.h"
 #include "jetstream/config/overlap_index.h"
 #include <midge/subject.h>
@@ -42,28 +43,14 @@ static size_t place_of(const struct subject_owners *c, slice start)
     return low;
 }
 
-/* Reserves twice the room, because subject_owners_add sorts the new entries in the spare half before it
- * merges them. */
-bool subject_owners_reserve(struct subject_owners *c, size_t more)
-{
-    size_t need = c->count + 2 * more, cap = c->cap + c->cap / 2;
-    if (need <= c->cap)
-        return true;
-    cap = cap < need ? need : cap;
-    struct owned_subject *grown = reallocarray(c->items, cap, sizeof(*grown));
-    if (grown == NULL)
-        return false;
-    c->items = grown;
-    c->cap = cap;
-    return true;
-}
-
 void subject_owners_add(struct subject_owners *c, const struct codec_json_strings *subjects,
                         const void *owner)
 {
     size_t old = c->count, more = subjects->count;
     if (more == 0)
         return;
+    /* The new entries are sorted in spare room, and then merged. */
+    ARRAY_MUST_RESERVE(c->items, c->cap, old + 2 * more, 0);
     struct owned_subject *fresh = c->items + old + more;
     for (size_t i = 0; i < more; i++)
         fresh[i] = (struct owned_subject){subjects->items[i], literal_prefix_len(subjects->items[i]), owner};
@@ -177,11 +164,12 @@ const void *subject_owners_find_overlap(const struct subject_owners *c,
     struct overlap_index set;
     const void *other = NULL;
     size_t work = 0;
-    if (subjects->count <= FEW_SUBJECTS || !overlap_index_init(&set, subjects->items, subjects->count)) {
+    if (subjects->count <= FEW_SUBJECTS) {
         for (size_t i = 0; other == NULL && i < subjects->count; i++)
             other = find_overlap_of_subject(c, subjects->items[i], owner, false);
         return other;
     }
+    overlap_index_init(&set, subjects->items, subjects->count);
     for (size_t i = 0; other == NULL && i < c->count; i++) {
         const struct owned_subject *owned_subject = &c->items[i];
         if (owned_subject->owner != owner &&

@@ -23,9 +23,7 @@ struct subject_owners {
     size_t cap;
 };
 
-/* Reserves room for `more` subjects. Returns false on allocation failure. */
-bool subject_owners_reserve(struct subject_owners *, size_t more);
-/* Adds an owner's subjects. Room for them must have been reserved. */
+/* Adds an owner's subjects. */
 void subject_owners_add(struct subject_owners *, const struct codec_json_strings *subjects,
                         const void *owner);
 /* Removes all subjects of the owner. */

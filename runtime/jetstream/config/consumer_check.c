@@ -303,8 +303,6 @@ static bool check_filters(struct consumer_check *k)
             return deny(k, JS_ERR_CONSUMER_EMPTY_FILTER);
     }
     enum overlap found = overlap_find(list->items, list->count, codec_subject_subset, &work, &first);
-    if (found == OVERLAP_NO_MEMORY)
-        return js_fail(k->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     if (found == OVERLAP_TOO_MUCH)
         return deny_config(k, "too many subjects to compare" JS_WORK_TEXT);
     for (size_t i = 0; i < list->count; i++) {
@@ -442,7 +440,7 @@ bool consumer_config_check(struct consumer_config *config, const struct consumer
     struct consumer_check k = {.c = *config, .rules = rules, .failure = f};
     struct consumer_config checked;
     struct codec_json_pair *metadata = js_metadata_for_storage(&k.c.metadata, consumer_config_level(config));
-    bool ok = metadata != NULL || js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+    bool ok = true;
     for (size_t i = 0; ok && i < countof(steps); i++)
         ok = steps[i](&k);
     if (ok && !consumer_config_copy(&checked, &k.c))

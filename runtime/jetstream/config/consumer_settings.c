@@ -1,6 +1,7 @@
 #include "jetstream/config/consumer_settings.h"
 
 #include "base/array.h"
+#include "base/must.h"
 #include "base/problem.h"
 #include "jetstream/config/metadata.h"
 #include "jetstream/config/stream_traits.h"
@@ -353,19 +354,15 @@ bool consumer_settings_override(const struct consumer_config *c, const struct co
     return false;
 }
 
-bool consumer_settings_inherit(struct consumer_config *c, const struct stream_config *s,
-                               struct codec_json_pair **merged)
+struct codec_json_pair *consumer_settings_inherit(struct consumer_config *c, const struct stream_config *s)
 {
     struct codec_json_pair room[CONSUMER_SETTINGS];
     size_t offered = consumer_settings_of_stream(s, room).metadata.count, count = c->metadata.count;
-    *merged = NULL;
     if (offered == 0 || !inherits(c, s))
-        return true;
-    *merged = calloc(count + offered, sizeof **merged);
-    if (*merged == NULL)
-        return false;
+        return NULL;
+    struct codec_json_pair *merged = must_calloc(count + offered, sizeof *merged);
     for (size_t i = 0; i < count; i++) {
-        struct codec_json_pair *p = &(*merged)[i];
+        struct codec_json_pair *p = &merged[i];
         *p = c->metadata.items[i];
         slice given = js_metadata_get(&s->metadata, "midge.expire_after");
         if (given.len > 0 && slice_eq_str(p->key, "midge.expire_after") && slice_eq_str(p->value, "auto"))
@@ -373,9 +370,9 @@ bool consumer_settings_inherit(struct consumer_config *c, const struct stream_co
     }
     for (size_t i = 0; i < offered; i++) {
         if (!has_key(&c->metadata, room[i].key))
-            (*merged)[count++] = room[i];
+            merged[count++] = room[i];
     }
-    qsort(*merged, count, sizeof **merged, by_key);
-    c->metadata = (struct codec_json_map){*merged, count};
-    return true;
+    qsort(merged, count, sizeof *merged, by_key);
+    c->metadata = (struct codec_json_map){merged, count};
+    return merged;
 }

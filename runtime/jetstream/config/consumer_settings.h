@@ -74,9 +74,8 @@ struct consumer_config consumer_settings_of_stream(const struct stream_config *,
                                                    struct codec_json_pair room[CONSUMER_SETTINGS]);
 /* Adds the stream's settings that the consumer does not name itself, if they apply to it: it is durable, has
  * the ack policy explicit, and is listed in the stream's midge.consumers if there is such a key. The metadata
- * then points to *merged, which the caller frees. Returns false on allocation failure. */
-bool consumer_settings_inherit(struct consumer_config *, const struct stream_config *,
-                               struct codec_json_pair **merged);
+ * then points to the returned array, which the caller frees. Returns NULL if none applies. */
+struct codec_json_pair *consumer_settings_inherit(struct consumer_config *, const struct stream_config *);
 /* Returns the settings that the stream gives to this consumer. The caller provides their room. */
 struct codec_json_map consumer_settings_offered(const struct consumer_config *, const struct stream_config *,
                                                 struct codec_json_pair room[CONSUMER_SETTINGS]);

@@ -65,7 +65,7 @@ bool consumer_config_equal(const struct consumer_config *a, const struct consume
     x.pause_until.zone = y.pause_until.zone = 0; /* Older servers have stored the client's time zone. */
     struct codec_json_pair *mx = js_metadata_for_storage(&x.metadata, 0),
                            *my = js_metadata_for_storage(&y.metadata, 0);
-    bool equal = mx != NULL && my != NULL && js_document_equal(&consumer_config_table, &x, &y);
+    bool equal = js_document_equal(&consumer_config_table, &x, &y);
     free(mx);
     free(my);
     return equal;

@@ -48,7 +48,10 @@ bool js_document_read(const struct codec_json_table *table, void *into, slice js
 static enum js_error try_member(const struct codec_json_table *table, slice member)
 {
     struct js_failure why = {0};
-    SCOPED_OUT alone = js_format("{%.*s}", (int)member.len, (const char *)member.ptr);
+    SCOPED_OUT alone = js_out();
+    codec_out_byte(&alone, '{');
+    codec_out_put(&alone, member);
+    codec_out_byte(&alone, '}');
     void *document = must_calloc(1, table->size);
     if (!codec_out_ok(&alone))
         js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
@@ -128,32 +131,19 @@ bool js_document_copy(const struct codec_json_table *table, void *to, const void
     return false;
 }
 
-static bool grow(struct codec_out *out, size_t need)
-{
-    size_t cap = out->cap + out->cap / 2 > need ? out->cap + out->cap / 2 : need + 256;
-    uint8_t *p = realloc(out->ptr, cap);
-    if (p == NULL)
-        return false;
-    out->ptr = p;
-    out->cap = cap;
-    return true;
-}
-
 struct codec_out js_out(void)
 {
-    return (struct codec_out){.grow = grow};
+    return (struct codec_out){.grow = array_grow_out};
 }
 
 struct codec_out js_format(const char *fmt, ...)
 {
-    struct codec_out out = js_out();
+    struct codec_out out = MUST_OUT;
     va_list args;
     va_start(args, fmt);
     size_t size = (size_t)vsnprintf(NULL, 0, fmt, args) + 1;
     va_end(args);
     char *text = (char *)codec_out_room(&out, size);
-    if (text == NULL)
-        return out;
     va_start(args, fmt);
     vsnprintf(text, size, fmt, args);
     va_end(args);

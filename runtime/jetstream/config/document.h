@@ -34,7 +34,8 @@ bool js_document_equal(const struct codec_json_table *, const void *, const void
 /* Returns an empty output buffer that grows on the heap. The caller frees its `ptr`. codec_out_ok is false
  * only after an allocation failure. */
 struct codec_out js_out(void);
-/* Returns such a buffer with the formatted text. A NUL byte follows the text, and is not counted in `len`. */
+/* Returns a MUST_OUT with the formatted text, such as a subject or a path. A NUL byte follows the text, and
+ * is not counted in `len`. */
 __attribute__((format(printf, 1, 2))) struct codec_out js_format(const char *fmt, ...);
 
 #endif

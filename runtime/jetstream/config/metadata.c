@@ -1,4 +1,5 @@
 #include "base/array.h"
+#include "base/must.h"
 #include "jetstream/config/metadata.h"
 #include "base/problem.h"
 #include "store/format/hash.h"
@@ -48,14 +49,12 @@ static slice digit(int level)
 }
 
 /* Merges the sorted pairs `own` into the sorted map, replacing entries with the same keys. Returns the new
- * array, which the caller frees, or NULL on allocation failure. */
+ * array, which the caller frees. */
 static struct codec_json_pair *merge(struct codec_json_map *map, const struct codec_json_pair *own,
                                      size_t count)
 {
-    struct codec_json_pair *merged = calloc(map->count + count + 1, sizeof(*merged));
+    struct codec_json_pair *merged = must_calloc(map->count + count + 1, sizeof(*merged));
     size_t n = 0, next = 0;
-    if (merged == NULL)
-        return NULL;
     for (size_t i = 0; i < map->count; i++) {
         int order = 1;
         while (next < count && (order = slice_cmp(own[next].key, map->items[i].key)) < 0)
@@ -83,10 +82,8 @@ struct codec_json_pair *js_metadata_for_storage(struct codec_json_map *map, int 
 {
     const struct codec_json_pair own = {KEY_REQUIRED, digit(level)};
     struct codec_json_pair *merged = merge(map, &own, 1);
-    if (merged != NULL) {
-        drop(map, KEY_LEVEL);
-        drop(map, KEY_VERSION);
-    }
+    drop(map, KEY_LEVEL);
+    drop(map, KEY_VERSION);
     return merged;
 }
 
@@ -174,17 +171,13 @@ struct codec_json_pair *js_metadata_keep_settings(struct codec_json_map *map,
 {
     size_t at = 0, count = 0;
     bool is_pinned = slice_eq_str(js_metadata_get(old, JS_PIN_KEY), "true");
-    struct codec_json_pair *kept = calloc(old->count + 1, sizeof *kept);
-    if (kept == NULL)
-        return NULL;
+    struct codec_json_pair *kept = must_calloc(old->count + 1, sizeof *kept);
     for (const struct codec_json_pair *p; (p = js_metadata_next_omitted(map, old, &at)) != NULL;) {
         if (is_kept(map, old, p->key) && (is_pinned || !has_key(offered, p->key)))
             kept[count++] = *p;
     }
     struct codec_json_pair *merged = merge(map, kept, count);
     free(kept);
-    if (merged == NULL)
-        return NULL;
     count = 0;
     for (size_t i = 0; i < map->count; i++) {
         if (merged[i].value.len > 0 || !slice_starts(merged[i].key, SLICE_LIT("midge.")))

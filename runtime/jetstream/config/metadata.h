@@ -18,9 +18,8 @@ slice js_metadata_required(const struct codec_json_map *);
 /* Returns true if _nats.req.level is absent, or a number up to JS_API_LEVEL. */
 bool js_metadata_supported(const struct codec_json_map *);
 
-/* Changes *map for storing: sets _nats.req.level to `level`, a single digit, and removes the other two
- * keys. *map then points to the returned array, which the caller frees, and to the old strings. Returns
- * NULL and leaves *map unchanged on allocation failure. */
+/* Changes *map for storing: sets _nats.req.level to `level`, a single digit, and removes the other two keys.
+ * *map then points to the returned array, which the caller frees, and to the old strings. */
 struct codec_json_pair *js_metadata_for_storage(struct codec_json_map *map, int level);
 
 /* Changes *map for a reply: sets _nats.ver to `version`, and _nats.level. The result is as for

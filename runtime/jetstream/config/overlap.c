@@ -15,8 +15,7 @@ enum overlap overlap_find(const slice *subjects, size_t count, subject_relation 
     enum overlap found = OVERLAP_NONE;
     if (count < 2)
         return found;
-    if (!overlap_index_init(&set, subjects, count))
-        return OVERLAP_NO_MEMORY;
+    overlap_index_init(&set, subjects, count);
     bool *suspects = NULL, asked = false;
     size_t before = *work;
     for (size_t i = 0; i < count && found == OVERLAP_NONE; i++) {

@@ -17,7 +17,6 @@ enum overlap {
     OVERLAP_NONE,
     OVERLAP_FOUND,
     OVERLAP_TOO_MUCH, /* *work has passed JS_WORK_MAX */
-    OVERLAP_NO_MEMORY,
 };
 
 /* Finds the first subject that has the relation to another one in the list. With OVERLAP_FOUND, *first is

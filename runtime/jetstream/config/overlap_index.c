@@ -1,5 +1,7 @@
 #include "jetstream/config/overlap_index.h"
 
+#include "base/must.h"
+
 #include <stdlib.h>
 
 /* Members of a range this small, or this many tokens deep, are compared one by one. */
@@ -25,15 +27,12 @@ static int by_tokens(const void *a, const void *b)
     return (x.len > y.len) - (x.len < y.len);
 }
 
-bool overlap_index_init(struct overlap_index *s, const slice *subjects, size_t count)
+void overlap_index_init(struct overlap_index *s, const slice *subjects, size_t count)
 {
-    *s = (struct overlap_index){.sorted = reallocarray(NULL, count + 1, sizeof(const slice *))};
-    if (s->sorted == NULL)
-        return false;
+    *s = (struct overlap_index){.sorted = must_calloc(count + 1, sizeof(const slice *))};
     for (; s->count < count; s->count++)
         s->sorted[s->count] = &subjects[s->count];
     qsort(s->sorted, count, sizeof(const slice *), by_tokens);
-    return true;
 }
 
 void overlap_index_free(struct overlap_index *s)

@@ -18,8 +18,8 @@ struct overlap_index {
     size_t count;
 };
 
-/* Builds the index over the list. Returns false on allocation failure. */
-bool overlap_index_init(struct overlap_index *, const slice *subjects, size_t count);
+/* Builds the index over the list. */
+void overlap_index_init(struct overlap_index *, const slice *subjects, size_t count);
 void overlap_index_free(struct overlap_index *);
 
 /* Returns a member for which relation(*subject, member) holds, or NULL. When `subject` points into the list,

@@ -1,6 +1,7 @@
 #include "jetstream/config/overlap_shapes.h"
 
 #include "base/hash.h"
+#include "base/must.h"
 
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -105,10 +106,10 @@ bool *overlap_suspects(const slice *subjects, size_t count, subject_relation rel
 {
     struct sorting s = {.subjects = subjects,
                         .count = count,
-                        .shape_of = malloc(count + 1),
-                        .hashes = calloc(count + 1, sizeof(uint64_t)),
-                        .suspects = calloc(count + 1, sizeof(bool))};
-    bool ok = s.shape_of != NULL && s.hashes != NULL && s.suspects != NULL && sort_by_shape(&s);
+                        .shape_of = must_malloc(count + 1),
+                        .hashes = must_calloc(count + 1, sizeof(uint64_t)),
+                        .suspects = must_calloc(count + 1, sizeof(bool))};
+    bool ok = sort_by_shape(&s);
     for (size_t a = 0; ok && a < s.shape_count; a++) {
         for (size_t b = 0; b < s.shape_count; b++) {
             if (relation(text_of(&s.shapes[a]), text_of(&s.shapes[b])))

@@ -238,8 +238,6 @@ bool stream_config_check(struct stream_config *config, const struct stream_rules
     struct stream_config checked;
     struct codec_json_pair *metadata =
         rules->restored ? NULL : js_metadata_for_storage(&k.c.metadata, stream_config_level(config));
-    if (metadata == NULL && !rules->restored)
-        return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     bool ok = run(&k) && tier_settings_check(&k.c, f);
     if (ok && !stream_config_copy(&checked, &k.c))
         ok = js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);

@@ -1,4 +1,5 @@
 /* Validates a stream's mirror and sources (docs/spec/jetstream-api.md 7.3). */
+#include "base/must.h"
 #include "jetstream/config/check_private.h"
 #include "jetstream/config/document.h"
 #include "interest/transform.h"
@@ -43,17 +44,13 @@ static bool find_overlap(struct stream_check *k, const struct stream_source *s, 
                          size_t *first)
 {
     size_t count = s->subject_transforms.count;
-    slice *sources = calloc(count + 1, sizeof *sources);
-    if (sources == NULL)
-        return js_fail(k->failure, JS_ERR_INSUFFICIENT_RESOURCES);
+    slice *sources = must_calloc(count + 1, sizeof *sources);
     for (size_t i = 0; i < count; i++)
         sources[i] = mapping_of(s, i)->src;
     enum overlap found = overlap_find(sources, count, relation, &k->work, first);
     free(sources);
     if (found != OVERLAP_FOUND)
         *first = count;
-    if (found == OVERLAP_NO_MEMORY)
-        return js_fail(k->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     return found != OVERLAP_TOO_MUCH || refuse(k, "too many subjects, sources or transforms" JS_WORK_TEXT);
 }
 
@@ -203,14 +200,12 @@ static int by_origin(const void *a, const void *b)
 }
 
 /* Returns the first source that duplicates an earlier one, or with `consumers` one that names the same
- * consumer. Returns the array's end if there is none, and NULL on allocation failure. */
+ * consumer. Returns the array's end if there is none. */
 static const struct stream_source *first_duplicate(const struct stream_config *c, bool consumers)
 {
     const struct stream_source *all = c->sources.items, *first = all + c->sources.count;
-    const struct stream_source **sorted = reallocarray(NULL, c->sources.count, sizeof(*sorted));
+    const struct stream_source **sorted = must_calloc(c->sources.count, sizeof(*sorted));
     size_t n = 0;
-    if (sorted == NULL)
-        return NULL;
     for (size_t i = 0; i < c->sources.count; i++) {
         if (!consumers || all[i].has_consumer)
             sorted[n++] = &all[i];
@@ -251,8 +246,6 @@ bool check_sources(struct stream_check *k)
     if (c->allow_msg_schedules)
         return js_fail(k->failure, JS_ERR_SOURCE_WITH_MSG_SCHEDULES);
     const struct stream_source *same = first_duplicate(c, false), *same_consumer = first_duplicate(c, true);
-    if (same == NULL || same_consumer == NULL)
-        return js_fail(k->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     for (size_t i = 0; i < c->sources.count; i++) {
         const struct stream_source *s = stream_config_source(c, i);
         if (!js_name_is_valid(s->name))
@@ -274,18 +267,13 @@ bool check_sources(struct stream_check *k)
 /* --------------------------------------------------------------------- other accounts and domains */
 
 /* Returns whether the origin's `subject` would capture the messages that the origin delivers under this
- * prefix. Only a subject that ends in ">" can match itself with a prefix added. Clears `*ok` on allocation
- * failure. */
-static bool captures_own_deliveries(slice prefix, slice subject, bool *ok)
+ * prefix. Only a subject that ends in ">" can match itself with a prefix added. */
+static bool captures_own_deliveries(slice prefix, slice subject)
 {
     if (subject.ptr[subject.len - 1] != '>')
         return false;
-    SCOPED_OUT out = js_out();
-    codec_out_put(&out, prefix);
-    codec_out_byte(&out, '.');
-    codec_out_put(&out, subject);
-    *ok = codec_out_ok(&out);
-    return *ok && codec_subject_collide(subject, codec_out_slice(&out));
+    SCOPED_OUT out = MUST_JOIN(prefix, SLICE_LIT("."), subject);
+    return codec_subject_collide(subject, codec_out_slice(&out));
 }
 
 /* Checks the deliver prefix against the subjects of one origin in this account. */
@@ -295,12 +283,9 @@ static bool check_deliver_prefix(struct stream_check *k, slice prefix, const str
     if (o == NULL)
         return true;
     for (size_t i = 0; i < o->subjects.count; i++) {
-        bool ok = true;
-        if (captures_own_deliveries(prefix, o->subjects.items[i], &ok))
+        if (captures_own_deliveries(prefix, o->subjects.items[i]))
             return js_fail_two(k->failure, JS_ERR_STREAM_EXTERNAL_DEL_PREFIX_OVERLAPS, prefix,
                                o->subjects.items[i]);
-        if (!ok)
-            return js_fail(k->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     }
     return spend(k, o->subjects.count);
 }

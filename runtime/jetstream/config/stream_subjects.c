@@ -60,8 +60,6 @@ static bool check_list(struct stream_check *k)
     const struct codec_json_strings *list = &k->c.subjects;
     size_t clash = 0;
     enum overlap found = overlap_find(list->items, list->count, codec_subject_collide, &k->work, &clash);
-    if (found == OVERLAP_NO_MEMORY)
-        return js_fail(k->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     if (found == OVERLAP_TOO_MUCH)
         return refuse(k, "too many subjects to compare" JS_WORK_TEXT);
     for (size_t i = 0; i < list->count; i++) {

@@ -84,7 +84,7 @@ bool stream_config_equal(const struct stream_config *a, const struct stream_conf
     struct stream_config x = *a, y = *b;
     struct codec_json_pair *mx = js_metadata_for_storage(&x.metadata, 0),
                            *my = js_metadata_for_storage(&y.metadata, 0);
-    bool equal = mx != NULL && my != NULL && js_document_equal(&stream_config_table, &x, &y);
+    bool equal = js_document_equal(&stream_config_table, &x, &y);
     free(mx);
     free(my);
     return equal;

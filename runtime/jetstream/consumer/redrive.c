@@ -206,7 +206,7 @@ void redrive_free(struct consumer *c)
 static void send_reply(const struct consumer *c, slice to, bool release, const struct redrive *r,
                        const struct js_failure *failure, bool more)
 {
-    SCOPED_OUT out = js_out();
+    SCOPED_OUT out = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_object(&w);
     codec_json_put_string(&w, "type",
@@ -235,8 +235,7 @@ static void send_reply(const struct consumer *c, slice to, bool release, const s
     }
     codec_json_object_end(&w);
     const struct consumer_message m = {.how = CONSUMER_SEND_REPLY, .to = to, .data = codec_out_slice(&out)};
-    if (codec_out_ok(&out))
-        (void)c->sink->dead_letter(c->ctx, &m); /* a client without a reply repeats its request */
+    (void)c->sink->dead_letter(c->ctx, &m); /* a client without a reply repeats its request */
 }
 
 static void make_deliverable(struct consumer *c, uint64_t seq, int64_t now)
@@ -713,7 +712,7 @@ static void on_stream_names(struct consumer *c, const struct codec_json_strings 
 {
     if (names->count == 1 && is_name(names->items[0]))
         codec_out_put(&c->redrive->stream, names->items[0]);
-    if (c->redrive->stream.len > 0 && codec_out_ok(&c->redrive->stream))
+    if (c->redrive->stream.len > 0)
         find_end(c, now);
     else
         fail(c, SLICE_LIT("not exactly one stream has the subject; name the stream and its domain"), now);
@@ -919,9 +918,9 @@ void consumer_redrive(struct consumer *c, const struct consumer_request *m, bool
     redriven_open(c);
     struct redrive *r = must_malloc(sizeof *r);
     *r = (struct redrive){.body = body,
-                          .reply = js_out(),
-                          .stream = js_out(),
-                          .filter = js_out(),
+                          .reply = MUST_OUT,
+                          .stream = MUST_OUT,
+                          .filter = MUST_OUT,
                           .step = release ? STEP_RELEASE : STEP_FIND,
                           .at = body.start_seq > 0 ? body.start_seq : 1,
                           .until = now + PAGE_TIME};
@@ -936,9 +935,7 @@ void consumer_redrive(struct consumer *c, const struct consumer_request *m, bool
     bool begins = !release && r->at == 1 && body.end_seq == 0 && body.reason.len == 0;
     if (begins)
         redriven_list_held(c);
-    if (!codec_out_ok(&r->reply) || !codec_out_ok(&r->stream) || !codec_out_ok(&r->filter))
-        redrive_free(c);
-    else if (release)
+    if (release)
         release_some(c, now);
     else if (body.stream.len > 0)
         find_end(c, now);

@@ -206,15 +206,13 @@ static void put_ack_prefix(struct codec_json_writer *w, const struct consumer *c
 {
     const struct consumer_stream *s = c->stream;
     const slice domain = ack_domain_token(s->domain);
-    struct codec_out prefix =
-        is_long ? js_format("$JS.ACK.%.*s.%.*s.", LOG_SLICE(domain), LOG_SLICE(s->account_hash))
-                : js_format("$JS.ACK.");
+    SCOPED_OUT prefix = is_long
+                            ? js_format("$JS.ACK.%.*s.%.*s.", LOG_SLICE(domain), LOG_SLICE(s->account_hash))
+                            : js_format("$JS.ACK.");
     codec_out_put(&prefix, s->config->name);
     codec_out_byte(&prefix, '.');
     codec_out_put(&prefix, name_of(c));
-    if (codec_out_ok(&prefix))
-        codec_json_put_string(w, key, codec_out_slice(&prefix));
-    free(prefix.ptr);
+    codec_json_put_string(w, key, codec_out_slice(&prefix));
 }
 
 static void put_page(struct codec_json_writer *w, const struct consumer *c, const struct page *p, int64_t now)

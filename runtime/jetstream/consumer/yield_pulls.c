@@ -33,9 +33,9 @@ void consumer_yield_pulls(struct consumer *c, bool (*keep)(void *ctx, slice repl
     waiting_recall(c);
     while (c->waiting.first != NULL) {
         struct request *r = c->waiting.first;
-        SCOPED_OUT body = js_out();
+        SCOPED_OUT body = MUST_OUT;
         write_remaining_request(&body, r, now);
-        if (!codec_out_ok(&body) || !keep(ctx, r->reply, codec_out_slice(&body)))
+        if (!keep(ctx, r->reply, codec_out_slice(&body)))
             answer(c, r->reply, CONSUMER_LEADER_LOST_STATUS);
         /* A heartbeat is sent now, because the next engine starts a full interval. */
         else if (r->heartbeat > 0)

@@ -1,5 +1,6 @@
 #include "jetstream/directory/adopt_list.h"
 
+#include "base/must.h"
 #include "base/sync_exemption.h"
 
 #include <assert.h>
@@ -76,20 +77,18 @@ static int by_bytes(const void *a, const void *b)
     return slice_cmp(*(const slice *)a, *(const slice *)b);
 }
 
-bool adopt_index_make(struct adopt_index *x, slice list)
+void adopt_index_make(struct adopt_index *x, slice list)
 {
     size_t count = 0;
     assert(x->entries == NULL);
     for (slice rest = list; rest.len > 0; count++)
         take_until(&rest, '\0');
     if (count == 0)
-        return true;
-    if ((x->entries = calloc(count, sizeof *x->entries)) == NULL)
-        return false;
+        return;
+    x->entries = must_calloc(count, sizeof *x->entries);
     while (x->count < count)
         x->entries[x->count++] = take_until(&list, '\0');
     qsort(x->entries, count, sizeof *x->entries, by_bytes);
-    return true;
 }
 
 bool adopt_index_has(const struct adopt_index *x, const struct asset_name *a)

@@ -41,8 +41,8 @@ struct adopt_index {
     slice *entries; /* sorted */
     size_t count;
 };
-/* Fills an empty index. Returns false on allocation failure. */
-bool adopt_index_make(struct adopt_index *, slice list);
+/* Fills an empty index. */
+void adopt_index_make(struct adopt_index *, slice list);
 bool adopt_index_has(const struct adopt_index *, const struct asset_name *);
 /* Leaves the index empty. */
 void adopt_index_free(struct adopt_index *);

@@ -46,11 +46,11 @@ enum store_rc owner_write(const struct store_root *r, const struct store_owner *
     char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
     if (!root_path(r, dir, ROOT_STAGING) || !root_path(r, path, OWNER_FILE))
         return STORE_INVALID;
-    SCOPED_OUT out = js_out();
+    SCOPED_OUT out = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_write(&w, &table, o);
     codec_out_byte(&out, '\n');
-    enum store_rc rc = codec_out_ok(&out) ? files_make_dir(r->disk, dir) : STORE_NO_MEMORY;
+    enum store_rc rc = files_make_dir(r->disk, dir);
     if (rc == STORE_OK)
         rc = files_write(r->disk, path, codec_out_slice(&out), dir);
     /* A single server needs no adoption list, because it writes a complete one when it joins a cluster. */
@@ -203,9 +203,10 @@ static enum store_rc search_streams(struct search *s)
 {
     SCOPED_BUF list = {0};
     enum store_rc rc = adopt_list_read(s->root->disk, s->root->dir, &list);
-    if (rc == STORE_OK || rc == STORE_NOT_FOUND)
-        rc = adopt_index_make(&s->listed, buf_view(&list)) ? search_each(s, "streams", note_stream)
-                                                           : STORE_NO_MEMORY;
+    if (rc == STORE_OK || rc == STORE_NOT_FOUND) {
+        adopt_index_make(&s->listed, buf_view(&list));
+        rc = search_each(s, "streams", note_stream);
+    }
     adopt_index_free(&s->listed);
     return rc;
 }
@@ -504,7 +505,7 @@ static void put_confirmation(struct codec_out *out, const struct store_owner *o,
 static void refuse_member(const struct store_root *r, const struct owner_survey *v,
                           const struct store_owner *server, struct codec_out *out)
 {
-    SCOPED_OUT options = js_out();
+    SCOPED_OUT options = MUST_OUT;
     slice system = v->owner.system_account;
     bool other_system = v->has_meta_group && !slice_eq(system, server->system_account);
     compare_names(r, v, server, out, &options);
@@ -514,7 +515,7 @@ static void refuse_member(const struct store_root *r, const struct owner_survey 
         put(out, ". Correct the configuration or store_dir, or make the change on purpose ");
         put_confirmation(out, &v->owner, server);
     }
-    if (options.len > 0 && codec_out_ok(&options)) {
+    if (options.len > 0) {
         owner_put_command(out, r, "rename");
         codec_out_put(out, codec_out_slice(&options));
         put(out, "%s", other_system ? " && " : "");
@@ -533,15 +534,14 @@ static void refuse_member(const struct store_root *r, const struct owner_survey 
 bool owner_admits(const struct store_root *r, const struct owner_survey *v, const struct store_owner *server,
                   char err[OWNER_ERROR_MAX])
 {
-    SCOPED_OUT out = js_out();
+    SCOPED_OUT out = MUST_OUT;
     if (v->bound > 0 && server->member)
         refuse_member(r, v, server, &out);
     else if (v->bound > 0 && (v->recorded || v->replica[0] != '\0'))
         refuse_single(r, v, &out);
-    bool refused = out.len > 0 || !codec_out_ok(&out);
+    bool refused = out.len > 0;
     if (refused)
-        snprintf(err, OWNER_ERROR_MAX, "%.*s",
-                 ROOT_TEXT(codec_out_ok(&out) ? codec_out_slice(&out) : SLICE_LIT("out of memory")));
+        snprintf(err, OWNER_ERROR_MAX, "%.*s", ROOT_TEXT(codec_out_slice(&out)));
     return !refused && (!server->member || check_key(r, v, err));
 }
 

@@ -107,13 +107,11 @@ static enum store_rc write_note(const struct store_root *r, const struct set_asi
                                 const char *dir)
 {
     char path[DISK_PATH_MAX];
-    SCOPED_OUT out = js_out();
+    SCOPED_OUT out = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_write(&w, &table, item);
     codec_out_byte(&out, '\n');
-    enum store_rc rc = !codec_out_ok(&out)            ? STORE_NO_MEMORY
-                       : !files_path(path, dir, NOTE) ? STORE_INVALID
-                                                      : files_make_dirs(r->disk, dir, true);
+    enum store_rc rc = files_path(path, dir, NOTE) ? files_make_dirs(r->disk, dir, true) : STORE_INVALID;
     if (rc == STORE_OK)
         rc = files_write(r->disk, path, codec_out_slice(&out), dir);
     return rc;

@@ -196,15 +196,14 @@ static int set_journal_aside(void *ctx, const struct misfits *m, uint64_t bytes,
 
 static void warn_of_put_back(const struct store_run *s, const struct asset_name *a, const char *id)
 {
-    SCOPED_OUT command = js_out();
+    SCOPED_OUT command = MUST_OUT;
     owner_put_command(&command, s->root, "restore");
     owner_put_word(&command, slice_str(id));
     warn(s,
          "JetStream %s '%.*s > %.*s%s%.*s' is set aside, because it was deleted before the server ended, and "
          "its directory is a copy that was put back. To bring it back, stop the server and run: %.*s",
          a->consumer.len > 0 ? "consumer" : "stream", ROOT_TEXT(a->account), ROOT_TEXT(a->stream),
-         a->consumer.len > 0 ? " > " : "", ROOT_TEXT(a->consumer),
-         ROOT_TEXT(codec_out_ok(&command) ? codec_out_slice(&command) : slice_str(id)));
+         a->consumer.len > 0 ? " > " : "", ROOT_TEXT(a->consumer), ROOT_TEXT(codec_out_slice(&command)));
 }
 
 /* Sets aside a directory that the journal deletes but that was copied back. It must not be served, because a

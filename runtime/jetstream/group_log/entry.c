@@ -106,7 +106,7 @@ static enum entry_rc read_document(const struct codec_json_table *t, slice json,
 static void put_document(struct byte_buf *b, enum entry_op op, const struct codec_json_table *t,
                          const void *from)
 {
-    struct codec_out out = js_out();
+    SCOPED_OUT out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_write(&w, t, from);
     codec_out_byte(&out, '\n');
@@ -115,7 +115,6 @@ static void put_document(struct byte_buf *b, enum entry_op op, const struct code
         buf_bytes(b, out.ptr, out.len);
     else
         b->failed = true;
-    free(out.ptr);
 }
 
 /* Treats a client of JSON null like an absent client. */

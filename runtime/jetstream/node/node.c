@@ -201,7 +201,7 @@ static bool keep_options(struct js_node *n, const struct js_node_options *o)
     atomic_init(&n->max_memory, o->max_memory);
     atomic_init(&n->max_storage, o->max_storage);
     n->options.dir = (const char *)arena_copy(arena, slice_str(o->dir)).ptr;
-    n->dir = (char *)js_format("%s/jetstream", o->dir).ptr;
+    n->dir = must_printf("%s/jetstream", o->dir);
     n->options.keys.key = arena_copy(arena, o->keys.key);
     n->options.keys.prev_key = arena_copy(arena, o->keys.prev_key);
     n->options.server = arena_copy(arena, o->server);
@@ -210,7 +210,7 @@ static bool keep_options(struct js_node *n, const struct js_node_options *o)
     n->options.system_account = arena_copy(arena, o->system_account);
     n->options.clustering.name = arena_copy(arena, o->clustering.name);
     n->options.tier = tier_service_new(o->env, o->log, o->dir, n->options.keys, &n->storage, &n->max_storage);
-    return n->dir != NULL && !arena_failed(arena);
+    return !arena_failed(arena);
 }
 
 /* Publishes the limits that are read where they are used. Streams copy theirs in hosted_stream_reload. */

@@ -177,15 +177,14 @@ static void find_account_limits(const struct js_account *a, const struct finding
 static void find_set_aside(const struct js_node *n, const struct finding_sink *sink)
 {
     const struct js_set_aside_totals aside = js_view_set_aside(n);
-    struct codec_out command = js_out();
+    SCOPED_OUT command = MUST_OUT;
     if (aside.items == 0)
         return;
     owner_put_command(&command, &n->root, "set-aside");
     problem_report(sink, PROBLEM_DATA_SET_ASIDE, (struct finding){0},
                    "%llu item%s with %llu bytes; to list them, run: %.*s", (unsigned long long)aside.items,
                    aside.items == 1 ? "" : "s", (unsigned long long)aside.bytes,
-                   ROOT_TEXT(codec_out_ok(&command) ? codec_out_slice(&command) : SLICE_EMPTY));
-    free(command.ptr);
+                   ROOT_TEXT(codec_out_slice(&command)));
 }
 
 /* ---- streams that do not run ---- */

@@ -229,10 +229,10 @@ static void put_unmatched(void *ctx, slice subject, uint64_t jobs)
 
 static void check_jobs(const struct hosted_stream *h, struct finding about, const struct finding_sink *sink)
 {
-    SCOPED_OUT unmatched = js_out();
+    SCOPED_OUT unmatched = MUST_OUT;
     if (hosted_stream_leads(h) && hosted_stream_is_ready(h))
         stream_each_unmatched(h->engine, put_unmatched, &unmatched);
-    if (unmatched.len > 0 && codec_out_ok(&unmatched))
+    if (unmatched.len > 0)
         problem_report(sink, PROBLEM_JOBS_UNMATCHED, about, "%.*s", LOG_SLICE(codec_out_slice(&unmatched)));
     const struct overdue_jobs jobs = stream_overdue_jobs(h->engine);
     if (jobs.count > 0 && js_shard_wall(h->shard) - jobs.since >= OVERDUE_REPORT_NS)

@@ -402,7 +402,7 @@ static bool follow_recall(struct js_cluster *c, raft_id sender, slice members, i
 static void log_kept_out(const struct js_cluster *c, const struct js_hello *foreign, bool branched)
 {
     const struct store_root root = root_of(c);
-    SCOPED_OUT command = js_out();
+    SCOPED_OUT command = MUST_OUT;
     char ids[96];
     if (foreign != NULL)
         snprintf(ids, sizeof ids, "the cluster ID is %.8s in the store and %.8s in the cluster",
@@ -415,7 +415,7 @@ static void log_kept_out(const struct js_cluster *c, const struct js_hello *fore
             : c->volumes.is_clone ? "it is a clone of a running server's volume"
             : branched            ? "it has seen a restart that other members have lost in a restore"
                                   : "it has run elsewhere, as a clone does",
-            ROOT_TEXT(codec_out_ok(&command) ? codec_out_slice(&command) : SLICE_EMPTY));
+            ROOT_TEXT(codec_out_slice(&command)));
 }
 
 /* Logs that a foreign server is ignored. Returns false if its name is not known yet, which takes its first

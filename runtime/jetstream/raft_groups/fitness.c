@@ -9,6 +9,7 @@
 
 #include "base/list.h"
 #include "base/memory_admit.h"
+#include "base/must.h"
 #include "store/format/bytes.h"
 #include "store/format/hash.h"
 
@@ -156,9 +157,8 @@ bool js_group_review(struct js_cluster *c, struct raft_group *g, const struct js
 
 static struct js_report *report_new(const struct js_cluster *c, size_t lags)
 {
-    struct js_report *r = calloc(1, sizeof *r + lags * sizeof r->lags[0]);
-    if (r != NULL)
-        r->until = c->api_loop->now + REPORT_LASTS;
+    struct js_report *r = must_calloc(1, sizeof *r + lags * sizeof r->lags[0]);
+    r->until = c->api_loop->now + REPORT_LASTS;
     return r;
 }
 
@@ -219,8 +219,6 @@ void js_fitness_receive(struct js_cluster *c, slice body)
     if (in.bad || sender == c->self || lags > LAGS_MAX || reader_left(&in) < lags * sizeof(uint64_t))
         return;
     struct js_report *r = report_new(c, lags);
-    if (r == NULL)
-        return;
     r->flags = flags;
     r->turn = turn;
     r->leads[JS_LEAD_STREAM] = streams;
@@ -256,7 +254,7 @@ static void check_disk(struct js_cluster *c, struct js_disk_state disk)
     atomic_store(&f->disk_fails, hangs || f->bad_checks == CHECKS_TO_GIVE_UP);
 }
 
-/* Returns a report with the lagging streams, or NULL on allocation failure. */
+/* Returns a report with the lagging streams. */
 static struct js_report *list_lags(struct js_cluster *c)
 {
     struct js_fitness *f = &c->fitness;
@@ -265,11 +263,9 @@ static struct js_report *list_lags(struct js_cluster *c)
     for (const struct js_lag *l = f->lags; l != NULL && count <= LAGS_MAX; l = l->next)
         count++;
     struct js_report *r = report_new(c, count > LAGS_MAX ? 0 : count);
-    for (const struct js_lag *l = f->lags; r != NULL && count <= LAGS_MAX && l != NULL; l = l->next)
+    for (const struct js_lag *l = f->lags; count <= LAGS_MAX && l != NULL; l = l->next)
         r->lags[r->lag_count++] = l->stream;
     pthread_mutex_unlock(&f->lock);
-    if (r == NULL)
-        return NULL;
     r->flags = count > LAGS_MAX ? REPORT_ALL_LAG : 0;
     qsort(r->lags, r->lag_count, sizeof r->lags[0], compare_keys);
     return r;
@@ -328,8 +324,6 @@ void js_fitness_check(struct js_cluster *c)
     check_disk(c, disk);
     bool troubled = c->api_loop->now < f->trouble_until || js_clocks_differ(c), starts = !has_compared(c);
     struct js_report *r = list_lags(c);
-    if (r == NULL)
-        return;
     r->flags |= (troubled ? REPORT_TROUBLE : 0) | (starts ? REPORT_ALL_LAG : 0) |
                 (disk.is_at_limit ? REPORT_AT_LIMIT : 0) |
                 (memory_admits(c->options.env->memory, MEMORY_FOR_OBJECT, 0, 0) ? 0 : REPORT_NO_MEMORY) |

@@ -11,8 +11,7 @@
  * Each server checks itself once a second. While anything is wrong, it publishes a *report*, which the others
  * keep in their table of servers. A server without a report, such as a Go server, can serve.
  *
- * manager.h explains the labels that name each function's thread. No function fails. If an allocation fails,
- * a report is sent a second later. */
+ * manager.h explains the labels that name each function's thread. No function fails. */
 #ifndef JETSTREAM_CLUSTER_FITNESS_H
 #define JETSTREAM_CLUSTER_FITNESS_H
 

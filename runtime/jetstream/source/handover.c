@@ -109,7 +109,7 @@ void handovers_free(struct sourcing *s)
     free(s->handovers.items);
 }
 
-/* Returns the origin's handover without the predecessors of a finished one, or NULL on allocation failure. */
+/* Returns the origin's handover without the predecessors of a finished one. */
 static struct handover *open_handover(struct sourcing *s, slice origin)
 {
     struct handover *h = names_get(&s->handovers, origin);
@@ -122,22 +122,18 @@ static struct handover *open_handover(struct sourcing *s, slice origin)
         return h;
     }
     h = must_malloc(sizeof *h);
-    *h = (struct handover){.origin = js_out(), .waits = true};
+    *h = (struct handover){.origin = MUST_OUT, .waits = true};
     codec_out_put(&h->origin, origin);
-    if (codec_out_ok(&h->origin)) {
-        names_put(&s->handovers, codec_out_slice(&h->origin), h);
-        return h;
-    }
-    free_handover(h);
-    return NULL;
+    names_put(&s->handovers, codec_out_slice(&h->origin), h);
+    return h;
 }
 
-/* Takes ownership of the predecessor, and adds it to its origin's handover. Frees it and returns false if it
- * is not `complete` or cannot be added. */
-static bool add_predecessor(struct sourcing *s, struct predecessor *p, bool complete)
+/* Takes ownership of the predecessor, and adds it to its origin's handover. Frees it and returns false if
+ * that is full. */
+static bool add_predecessor(struct sourcing *s, struct predecessor *p)
 {
-    struct handover *h = complete ? open_handover(s, origin_of(&p->name)) : NULL;
-    if (h == NULL || h->count == PREDECESSORS_MAX) {
+    struct handover *h = open_handover(s, origin_of(&p->name));
+    if (h->count == PREDECESSORS_MAX) {
         free_predecessors(p);
         return false;
     }
@@ -152,9 +148,9 @@ bool handover_retire(const struct upstream *in, const struct stream_config *conf
 {
     struct sourcing *s = in->all;
     struct predecessor *p = must_malloc(sizeof *p);
-    *p = (struct predecessor){.name = js_out(),
-                              .identity = js_out(),
-                              .deletes = {js_out(), js_out()},
+    *p = (struct predecessor){.name = MUST_OUT,
+                              .identity = MUST_OUT,
+                              .deletes = {MUST_OUT, MUST_OUT},
                               .has_position = in->placed && s->losses == stream_losses(s->options.stream) &&
                                               (in->seq > 0 || in->last_received != STORE_TIME_NONE),
                               .unattached = in->placed && in->start == UINT64_MAX && in->seq == 0,
@@ -168,9 +164,10 @@ bool handover_retire(const struct upstream *in, const struct stream_config *conf
     source_name(in->config, &p->name);
     codec_out_put(&p->identity, codec_out_slice(&in->identity));
     codec_out_put(&p->deletes[1], superseded_subject(in));
-    bool ok = codec_out_ok(&p->name) && codec_out_ok(&p->identity) && codec_out_ok(&p->deletes[1]) &&
-              upstream_delete_subject(in, config, in->shares_origin, &p->deletes[0]);
-    return add_predecessor(s, p, ok);
+    if (upstream_delete_subject(in, config, in->shares_origin, &p->deletes[0]))
+        return add_predecessor(s, p);
+    free_predecessors(p);
+    return false;
 }
 
 static void load_predecessor_position(const struct sourcing *s, struct predecessor *p)
@@ -180,7 +177,7 @@ static void load_predecessor_position(const struct sourcing *s, struct predecess
     const struct source_position at = stream_position(s->options.stream, codec_out_slice(&p->name));
     p->identity.len = 0;
     codec_out_put(&p->identity, at.identity);
-    p->has_position = f != NULL && codec_out_ok(&p->identity);
+    p->has_position = f != NULL;
     if (!p->has_position)
         return;
     const struct attachment a = attachment_of(f);
@@ -210,24 +207,21 @@ static bool deletes_a_source_consumer(slice subject)
            slice_starts(last[3], SLICE_LIT("JS_SRC_"));
 }
 
-bool handovers_recover(struct sourcing *s)
+void handovers_recover(struct sourcing *s)
 {
     for (const struct fact *f = NULL; (f = facts_next(stream_facts(s->options.stream), f)) != NULL;) {
         if (f->kind != FACT_ATTACHMENT || names_get(&s->by_name, f->name) != NULL)
             continue;
         struct predecessor *p = must_malloc(sizeof *p);
-        *p = (struct predecessor){.name = js_out(), .identity = js_out(), .deletes = {js_out(), js_out()}};
+        *p = (struct predecessor){.name = MUST_OUT, .identity = MUST_OUT, .deletes = {MUST_OUT, MUST_OUT}};
         codec_out_put(&p->name, f->name);
         const struct attachment a = attachment_of(f);
         if (deletes_a_source_consumer(a.delete_subject) &&
             (a.stream.len == 0 || slice_eq(a.stream, stream_config(s->options.stream)->name)))
             codec_out_put(&p->deletes[0], a.delete_subject);
         load_predecessor_position(s, p);
-        bool ok = (p->has_position || p->unattached) && codec_out_ok(&p->deletes[0]);
-        if (!add_predecessor(s, p, ok) && !ok)
-            return false;
+        (void)add_predecessor(s, p); /* A full handover leaves it for a later start. */
     }
-    return true;
 }
 
 bool source_erase_facts(const struct sourcing *s, slice name)
@@ -326,11 +320,11 @@ static bool erase_facts(const struct sourcing *s, struct handover *h)
     return true;
 }
 
-/* Cancels the deletion of the consumer that `in` uses. On allocation failure it cancels all deletions of the
- * handover. */
+/* Cancels the deletion of the consumer that `in` uses. If the stream does not own that consumer, it cancels
+ * all deletions of the handover. */
 static void keep_consumer(struct handover *h, const struct upstream *in)
 {
-    SCOPED_OUT own = js_out();
+    SCOPED_OUT own = MUST_OUT;
     bool known = upstream_delete_subject(in, in->all->config, in->shares_origin, &own);
     for (struct predecessor *p = h->first; p != NULL; p = p->next) {
         for (size_t i = 0; i < 2; i++) {

@@ -1,6 +1,7 @@
 /* Derives the names of sources and of their consumers, in the same way on every server. */
 #include "jetstream/source/source_private.h"
 
+#include "base/must.h"
 #include "store/format/hash.h"
 
 #include <stdlib.h>
@@ -54,21 +55,19 @@ bool sourcing_track(struct stream *stream)
 {
     const struct stream_config *config = stream_config(stream);
     size_t count = config->sources.count, at = 0;
-    struct codec_out text = js_out();
-    slice *names = calloc(count + 1, sizeof *names);
-    for (size_t i = 0; names != NULL && i < count; i++) {
+    SCOPED_OUT text = MUST_OUT;
+    slice *names = must_calloc(count + 1, sizeof *names);
+    for (size_t i = 0; i < count; i++) {
         size_t start = text.len;
         source_name(stream_config_source(config, i), &text);
         names[i].len = text.len - start;
     }
-    bool ok = names != NULL && codec_out_ok(&text);
-    for (size_t i = 0; ok && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         names[i].ptr = text.ptr + at;
         at += names[i].len;
     }
-    ok = ok && stream_track_sources(stream, names, count) == STORE_OK;
+    bool ok = stream_track_sources(stream, names, count) == STORE_OK;
     free(names);
-    free(text.ptr);
     return ok;
 }
 
@@ -86,24 +85,22 @@ static void put_own_name(slice account, slice domain, const struct stream_config
     }
 }
 
-bool source_consumer_name(slice account, slice domain, const struct stream_config *config,
+void source_consumer_name(slice account, slice domain, const struct stream_config *config,
                           const struct stream_source *c, bool shares_origin, struct codec_out *out)
 {
-    SCOPED_OUT own = js_out(), id = js_out();
+    SCOPED_OUT own = MUST_OUT, id = MUST_OUT;
     bool mirror = c == &config->mirror;
     put_own_name(account, domain, config, &own);
-    put_hash(&id, codec_out_ok(&own) ? codec_out_slice(&own) : SLICE_EMPTY);
+    put_hash(&id, codec_out_slice(&own));
     if (shares_origin) {
         codec_out_byte(&id, ' ');
         source_name(c, &id);
     }
-    bool ok = codec_out_ok(&own) && codec_out_ok(&id);
     codec_out_put(out, mirror ? SLICE_LIT("JS_MIRROR_") : SLICE_LIT("JS_SRC_"));
-    if (ok && mirror)
+    if (mirror)
         codec_out_put(out, codec_out_slice(&id));
-    else if (ok)
+    else
         put_hash(out, codec_out_slice(&id));
-    return ok && codec_out_ok(out);
 }
 
 static bool shares_origin(const struct stream_config *config, const struct stream_source *c)
@@ -123,13 +120,10 @@ void sourcing_list_consumers(const struct stream_config *config, slice account, 
             i < config->sources.count ? stream_config_source(config, i) : &config->mirror;
         if (!slice_eq(c->name, origin) || c->has_consumer || (c->has_external && c->external.api.len > 0))
             continue;
-        SCOPED_OUT name = js_out();
-        if (source_consumer_name(account, domain, config, c, shares_origin(config, c), &name)) {
-            buf_uv(names, name.len);
-            buf_slice(names, codec_out_slice(&name));
-        } else {
-            names->failed = true;
-        }
+        SCOPED_OUT name = MUST_OUT;
+        source_consumer_name(account, domain, config, c, shares_origin(config, c), &name);
+        buf_uv(names, name.len);
+        buf_slice(names, codec_out_slice(&name));
     }
 }
 
@@ -137,7 +131,7 @@ void sourcing_list_consumers(const struct stream_config *config, slice account, 
 static void put_collapsing_dots(struct codec_out *out, slice text)
 {
     for (size_t i = 0; i < text.len; i++) {
-        if (text.ptr[i] != '.' || out->len == 0 || !codec_out_ok(out) || out->ptr[out->len - 1] != '.')
+        if (text.ptr[i] != '.' || out->len == 0 || out->ptr[out->len - 1] != '.')
             codec_out_byte(out, (char)text.ptr[i]);
     }
 }

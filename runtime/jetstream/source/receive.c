@@ -52,8 +52,7 @@ static slice with_source(struct upstream *in, slice hdr, uint64_t seq, slice sub
         codec_out_byte(value, ' ');
         codec_out_put(value, identity);
     }
-    codec_headers_set_unchecked(out, hdr, SLICE_LIT("Nats-Stream-Source"),
-                                codec_out_ok(value) ? codec_out_slice(value) : SLICE_EMPTY);
+    codec_headers_set_unchecked(out, hdr, SLICE_LIT("Nats-Stream-Source"), codec_out_slice(value));
     return codec_out_slice(out);
 }
 
@@ -102,8 +101,8 @@ static slice transformed(struct upstream *in, slice subject)
 
 static bool has_memory(const struct sourcing *s)
 {
-    return codec_out_ok(&s->hdr[0]) && codec_out_ok(&s->hdr[1]) && codec_out_ok(&s->text) &&
-           codec_out_ok(&s->subject) && codec_out_ok(&s->path);
+    return codec_out_ok(&s->hdr[0]) && codec_out_ok(&s->hdr[1]) && codec_out_ok(&s->subject) &&
+           codec_out_ok(&s->path);
 }
 
 /* ---- storing ---- */
@@ -354,8 +353,6 @@ static void on_flow_request(struct upstream *in, slice reply)
     }
     in->flow_reply.len = 0;
     codec_out_put(&in->flow_reply, reply);
-    if (!codec_out_ok(&in->flow_reply))
-        in->flow_reply.len = 0; /* The origin repeats its request in a heartbeat. */
     in->flow_delivery = in->delivery;
     in->flow_seq = in->seq;
     in->safe = stream_last_proposed(in->all->options.stream);
@@ -379,8 +376,6 @@ static void on_stalled_heartbeat(struct upstream *in, slice reply)
     if (!slice_eq(reply, codec_out_slice(&in->stalled))) {
         clear_stall(in);
         codec_out_put(&in->stalled, reply);
-        if (!codec_out_ok(&in->stalled))
-            in->stalled.len = 0;
     }
     if (++in->stalls == STALLS_BEFORE_WARNING) {
         js_fail(&in->error, JS_ERR_SOURCE_CONSUMER_FLOW_CONTROL_STALLED);

@@ -49,11 +49,10 @@ static enum fact_kind attachment_kind(const struct upstream *in)
 static bool record_attachment(const struct upstream *in)
 {
     SCOPED_BUF value = {0};
-    SCOPED_OUT to = js_out();
+    SCOPED_OUT to = MUST_OUT;
     codec_out_put(&to, superseded_subject(in));
     bool ok = in->config->has_consumer || in->rival.yields || to.len > 0 ||
               upstream_delete_subject(in, in->all->config, in->shares_origin, &to);
-    ok = ok && codec_out_ok(&to);
     buf_uv(&value, upstream_is_mirror(in) ? 0 : in->start);
     buf_u8(&value, (in->acknowledges ? ACKNOWLEDGES : 0) | (in->continues ? CONTINUES : 0) |
                        (in->baseline.trimmed ? TRIMMED : 0) | (in->start_is_spent ? START_IS_SPENT : 0) |
@@ -112,8 +111,7 @@ static struct contents recorded_contents(const struct stream *stream)
 /* The runs follow the position, because earlier ones can only make a source go back too far. */
 static bool record_runs(const struct upstream *in)
 {
-    return in->check.step != CHECK_DONE ||
-           record(in, FACT_RUNS, codec_out_ok(&in->runs) ? codec_out_slice(&in->runs) : SLICE_EMPTY);
+    return in->check.step != CHECK_DONE || record(in, FACT_RUNS, codec_out_slice(&in->runs));
 }
 
 void upstream_set_absent(struct upstream *in, bool absent)
@@ -131,7 +129,7 @@ bool sourcing_is_cut_off(const struct stream *stream)
  * restart repeats that decision. */
 void upstream_record(struct upstream *in)
 {
-    if (!in->unrecorded || !codec_out_ok(&in->identity))
+    if (!in->unrecorded)
         return;
     if (upstream_is_mirror(in))
         in->unrecorded = !record(in, FACT_ORIGIN, codec_out_slice(&in->identity)) ||

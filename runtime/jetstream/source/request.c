@@ -2,6 +2,7 @@
 #include "jetstream/source/source_private.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/config/fields.h"
 #include "jetstream/config/probe.h"
@@ -25,6 +26,7 @@
 #define API_INFO        "$JS.API.CONSUMER.INFO."
 #define API_DELETE      "$JS.API.CONSUMER.DELETE."
 #define METADATA_MAX    3
+#define IDENTITY_MAX    1024 /* bytes; servers send HASH_LEN */
 /* The cap on the failure count while the origin has no responders, which keeps the backoff at about a
  * second. */
 #define UNREACHABLE_FAILS 2
@@ -152,9 +154,7 @@ static bool write_request(struct upstream *in, struct codec_out *out, slice *fil
     const struct stream_source *o = in->config;
     struct codec_json_pair pairs[METADATA_MAX + 5];
     char start[24], restart[24], owner[HASH_LEN], mark[RUNS_MARK_LEN + 1];
-    slice *several = calloc(o->subject_transforms.count + 1, sizeof *several);
-    if (several == NULL)
-        return false;
+    slice *several = must_calloc(o->subject_transforms.count + 1, sizeof *several);
     struct consumer_config c = {.name = text_of(&in->consumer),
                                 .deliver_subject = text_of(&in->deliver),
                                 .ack_policy = CONSUMER_ACK_NONE,
@@ -189,7 +189,7 @@ static bool write_request(struct upstream *in, struct codec_out *out, slice *fil
     codec_json_put_string(&w, "action", in->rival.yields ? SLICE_LIT("create") : SLICE_EMPTY);
     codec_json_object_end(&w);
     free(several);
-    return codec_out_ok(out) && codec_out_ok(&in->offered);
+    return codec_out_ok(out);
 }
 
 static void put_headers(const struct upstream *in, struct codec_out *hdr)
@@ -206,13 +206,11 @@ static void put_headers(const struct upstream *in, struct codec_out *hdr)
 }
 
 /* Appends the subject "PREFIX<stream>[.<consumer>[.<filter>]]", with the origin's external API prefix if it
- * has one. Returns false on allocation failure. */
-static bool put_request_subject(const struct upstream *in, const char *prefix, slice consumer, slice filter,
+ * has one. */
+static void put_request_subject(const struct upstream *in, const char *prefix, slice consumer, slice filter,
                                 struct codec_out *to)
 {
-    SCOPED_OUT plain = js_out();
-    codec_out_put(&plain, slice_str(prefix));
-    codec_out_put(&plain, in->config->name);
+    SCOPED_OUT plain = MUST_JOIN(slice_str(prefix), in->config->name);
     if (consumer.len > 0) {
         codec_out_byte(&plain, '.');
         codec_out_put(&plain, consumer);
@@ -221,10 +219,7 @@ static bool put_request_subject(const struct upstream *in, const char *prefix, s
         codec_out_byte(&plain, '.');
         codec_out_put(&plain, filter);
     }
-    bool ok = codec_out_ok(&plain);
-    if (ok)
-        source_api_subject(in->config, codec_out_slice(&plain), to);
-    return ok && codec_out_ok(to);
+    source_api_subject(in->config, codec_out_slice(&plain), to);
 }
 
 /* ---- sending requests ---- */
@@ -267,8 +262,6 @@ static bool listen_for_answer(struct upstream *in, slice request, struct codec_o
     if (in->level == LEVEL_PLAIN)
         consumer.len = (size_t)((const uint8_t *)memrchr(consumer.ptr, '_', consumer.len) - consumer.ptr);
     put_reply_subject(in->all, request, consumer, reply);
-    if (!codec_out_ok(reply))
-        return false;
     upstream_unsubscribe(in, &in->answers);
     in->answer_tag = upstream_tag(in);
     in->answers = sink->subscribe(sink->ctx, codec_out_slice(reply), in->answer_tag);
@@ -312,17 +305,15 @@ static bool skip_probe(struct upstream *in, int64_t now)
 static void send_request(struct upstream *in, int64_t now)
 {
     const struct sourcing_sink *sink = &in->all->options.sink;
-    SCOPED_OUT reply = js_out(), to = js_out(), hdr = js_out(), body = js_out();
+    SCOPED_OUT reply = MUST_OUT, to = MUST_OUT, hdr = MUST_OUT, body = js_out();
     bool durable = in->config->has_consumer;
     slice filter = SLICE_EMPTY;
-    bool ok =
-        durable ? put_request_subject(in, API_RESET, text_of(&in->consumer), SLICE_EMPTY, &to)
-                : write_request(in, &body, &filter) &&
-                      put_request_subject(in, API_CREATE,
-                                          filter.len > 0 ? text_of(&in->consumer) : SLICE_EMPTY, filter, &to);
+    bool ok = durable || write_request(in, &body, &filter);
+    put_request_subject(in, durable ? API_RESET : API_CREATE,
+                        durable || filter.len > 0 ? text_of(&in->consumer) : SLICE_EMPTY, filter, &to);
     if (!durable || !upstream_is_mirror(in))
         put_headers(in, &hdr);
-    ok = ok && codec_out_ok(&hdr) && listen_for_answer(in, text_of(&to), &reply);
+    ok = ok && listen_for_answer(in, text_of(&to), &reply);
     const struct stream_message m = {.subject = codec_out_slice(&to),
                                      .reply = codec_out_slice(&reply),
                                      .hdr = codec_out_slice(&hdr),
@@ -375,7 +366,6 @@ static void use_plain_level(struct upstream *in)
 static void request_next(struct upstream *in, int64_t now)
 {
     const struct stream_config *config = in->all->config;
-    bool ok = true;
     in->requested_at = now;
     /* A mirror asks for the identity only when it has one to compare; the reply names it in any case. */
     in->level = upstream_is_mirror(in) && in->offered.len == 0 ? LEVEL_SOURCING : LEVEL_IDENTITY;
@@ -384,14 +374,11 @@ static void request_next(struct upstream *in, int64_t now)
     if (in->config->has_consumer)
         codec_out_put(&in->consumer, in->config->consumer.name);
     else
-        ok = source_consumer_name(text_of(&in->all->account), text_of(&in->all->domain), config, in->config,
-                                  in->shares_origin, &in->consumer);
+        source_consumer_name(text_of(&in->all->account), text_of(&in->all->domain), config, in->config,
+                             in->shares_origin, &in->consumer);
     if (in->check.step == CHECK_PROBE)
         use_plain_level(in);
-    if (ok && codec_out_ok(&in->consumer) && codec_out_ok(&in->deliver) && codec_out_ok(&in->offered))
-        send_request(in, now);
-    else
-        fail(in, setup_error(in), "insufficient resources", now);
+    send_request(in, now);
 }
 
 void upstream_request_consumer(struct upstream *in, int64_t now)
@@ -405,22 +392,22 @@ void upstream_request_consumer(struct upstream *in, int64_t now)
 bool upstream_delete_subject(const struct upstream *in, const struct stream_config *config,
                              bool shares_origin, struct codec_out *to)
 {
-    SCOPED_OUT name = js_out();
-    return !in->config->has_consumer && !in->rival.yields &&
-           source_consumer_name(text_of(&in->all->account), text_of(&in->all->domain), config, in->config,
-                                shares_origin, &name) &&
-           put_request_subject(in, API_DELETE, codec_out_slice(&name), SLICE_EMPTY, to);
+    SCOPED_OUT name = MUST_OUT;
+    if (in->config->has_consumer || in->rival.yields)
+        return false;
+    source_consumer_name(text_of(&in->all->account), text_of(&in->all->domain), config, in->config,
+                         shares_origin, &name);
+    put_request_subject(in, API_DELETE, codec_out_slice(&name), SLICE_EMPTY, to);
+    return true;
 }
 
 void *source_request(const struct sourcing *s, slice subject, uint32_t tag)
 {
     const struct sourcing_sink *sink = &s->options.sink;
-    SCOPED_OUT reply = js_out();
+    SCOPED_OUT reply = MUST_OUT;
     put_reply_subject(s, subject, SLICE_EMPTY, &reply);
-    void *sub =
-        codec_out_ok(&reply) && tag != 0 ? sink->subscribe(sink->ctx, codec_out_slice(&reply), tag) : NULL;
-    if (codec_out_ok(&reply))
-        sink->send(sink->ctx, &(struct stream_message){.subject = subject, .reply = codec_out_slice(&reply)});
+    void *sub = tag != 0 ? sink->subscribe(sink->ctx, codec_out_slice(&reply), tag) : NULL;
+    sink->send(sink->ctx, &(struct stream_message){.subject = subject, .reply = codec_out_slice(&reply)});
     return sub;
 }
 
@@ -431,7 +418,7 @@ void source_send_delete(const struct sourcing *s, slice subject)
 
 static void remove_consumer(const struct upstream *in, const struct stream_config *config, bool shares_origin)
 {
-    SCOPED_OUT to = js_out();
+    SCOPED_OUT to = MUST_OUT;
     if (upstream_delete_subject(in, config, shares_origin, &to))
         source_send_delete(in->all, codec_out_slice(&to));
 }
@@ -542,11 +529,13 @@ static void lower_level(struct upstream *in, int64_t now)
 /* Schedules the next request, and meanwhile reads the info of the consumer that is in use (rival.c). */
 static void watch_rival(struct upstream *in, int64_t now)
 {
-    SCOPED_OUT to = js_out();
+    SCOPED_OUT to = MUST_OUT;
     upstream_retry(in, true, now);
     in->answer_tag = upstream_tag(in);
-    if (!in->rival.yields && put_request_subject(in, API_INFO, text_of(&in->consumer), SLICE_EMPTY, &to))
-        in->answers = source_request(in->all, text_of(&to), in->answer_tag);
+    if (in->rival.yields)
+        return;
+    put_request_subject(in, API_INFO, text_of(&in->consumer), SLICE_EMPTY, &to);
+    in->answers = source_request(in->all, text_of(&to), in->answer_tag);
 }
 
 static void on_request_refused(struct upstream *in, const struct answer *a, int64_t now)
@@ -700,8 +689,7 @@ static void attach_to_consumer(struct upstream *in, const struct answer *a, int6
         clear(&in->consumer);
         codec_out_put(&in->consumer, a->name);
     }
-    if (!codec_out_ok(&in->deliver) || !codec_out_ok(&in->consumer) || in->deliver.len == 0 ||
-        !follow_start(in, start, now)) {
+    if (in->deliver.len == 0 || !follow_start(in, start, now)) {
         fail(in, setup_error(in), "the position could not be taken over", now);
         return;
     }
@@ -823,7 +811,7 @@ void upstream_on_reply(struct upstream *in, const struct sourcing_msg *l, int64_
         in->is_beside_origin =
             !in->config->has_external && slice_eq(a.midge_cluster, in->all->options.cluster);
         clear(&in->offered);
-        codec_out_put(&in->offered, identity);
+        codec_out_put(&in->offered, identity.len <= IDENTITY_MAX ? identity : SLICE_EMPTY);
         const slice runs = a.midge_runs.len <= RUNS_TEXT_MAX ? a.midge_runs : SLICE_EMPTY;
         verify_ancestry(in, a.midge_restored_from, runs, a.midge_marks);
         runs_take(in, runs);

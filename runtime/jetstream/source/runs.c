@@ -118,7 +118,7 @@ void runs_take(struct upstream *in, slice offered)
     else if (in->check.shared > 0)
         compare_backup(in, known, offered);
     /* The probe was on the origin's leader. A durable consumer can be on a replica that lacks later runs. */
-    if (in->check.probed && codec_out_ok(&in->runs) && has_last_run_of(codec_out_slice(&in->runs), offered))
+    if (in->check.probed && has_last_run_of(codec_out_slice(&in->runs), offered))
         return;
     in->runs.len = 0;
     codec_out_put(&in->runs, forgotten_runs(known, offered));

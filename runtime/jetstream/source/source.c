@@ -134,14 +134,14 @@ static bool make_transforms(struct upstream *in, const struct stream_source *c)
 {
     const struct subject_mapping *m = c->subject_transforms.items;
     char err[TRANSFORM_ERROR_MAX];
-    in->transforms = calloc(c->subject_transforms.count + 1, sizeof(struct transform *));
-    for (size_t i = 0; in->transforms != NULL && i < c->subject_transforms.count; i++) {
+    in->transforms = must_calloc(c->subject_transforms.count + 1, sizeof(struct transform *));
+    for (size_t i = 0; i < c->subject_transforms.count; i++) {
         in->transforms[i] = transform_new(m[i].src, m[i].dest, TRANSFORM_ANY, err, sizeof err);
         if (in->transforms[i] == NULL)
             return false;
         in->transform_count++;
     }
-    return in->transforms != NULL;
+    return true;
 }
 
 static struct upstream *make_upstream(struct sourcing *s, const struct stream_source *c, slice name,
@@ -151,26 +151,26 @@ static struct upstream *make_upstream(struct sourcing *s, const struct stream_so
     *in = (struct upstream){.all = s,
                             .slot = (uint32_t)slot,
                             .config = c,
-                            .name = js_out(),
+                            .name = MUST_OUT,
                             .at = STORE_TIME_NONE,
-                            .consumer = js_out(),
-                            .deliver = js_out(),
-                            .superseded = js_out(),
+                            .consumer = MUST_OUT,
+                            .deliver = MUST_OUT,
+                            .superseded = MUST_OUT,
                             .requested_at = STORE_TIME_NONE,
                             .last_received = STORE_TIME_NONE,
                             .began = STORE_TIME_NONE,
                             .start = UINT64_MAX,
-                            .identity = js_out(),
-                            .offered = js_out(),
-                            .runs = js_out(),
+                            .identity = MUST_OUT,
+                            .offered = MUST_OUT,
+                            .runs = MUST_OUT,
                             .is_added = s->config != NULL || s->options.are_added,
-                            .flow_reply = js_out(),
-                            .stalled = js_out()};
+                            .flow_reply = MUST_OUT,
+                            .stalled = MUST_OUT};
     codec_out_put(&in->name, name);
     const struct fact *origin = facts_get(stream_facts(s->options.stream), FACT_ORIGIN, SLICE_EMPTY);
     if (upstream_is_mirror(in))
         codec_out_put(&in->identity, origin != NULL ? origin->value : s->options.mirrored);
-    if (codec_out_ok(&in->name) && codec_out_ok(&in->identity) && make_transforms(in, c))
+    if (make_transforms(in, c))
         return in;
     free_upstream(in);
     return NULL;
@@ -198,7 +198,7 @@ static bool find_free_slot(struct sourcing *s, size_t *slot)
     return true;
 }
 
-/* Returns NULL on allocation failure. */
+/* Returns NULL if there is no slot, or a transform cannot be made. */
 static struct upstream *add(struct sourcing *s, const struct stream_source *c, slice name)
 {
     size_t slot;
@@ -218,17 +218,15 @@ static bool same_start(const struct stream_source *a, const struct stream_source
 }
 
 /* Marks the upstream of a configured mirror or source as wanted, after creating it if necessary. Of two equal
- * sources only the first counts. Returns false on allocation failure. */
+ * sources only the first counts. Returns false if it cannot be created. */
 static bool keep_or_add_upstream(struct sourcing *s, const struct stream_source *c, bool mirror, int64_t now)
 {
-    SCOPED_OUT name = js_out();
+    SCOPED_OUT name = MUST_OUT;
     if (!mirror)
         source_name(c, &name);
-    bool ok = codec_out_ok(&name);
-    slice known = ok ? codec_out_slice(&name) : SLICE_EMPTY;
-    struct upstream *in = ok ? find(s, known) : NULL;
-    if (ok && in == NULL)
-        in = add(s, c, known);
+    struct upstream *in = find(s, codec_out_slice(&name));
+    if (in == NULL)
+        in = add(s, c, codec_out_slice(&name));
     if (in != NULL && !in->wanted) {
         /* A consumer that still waits for the old start is replaced, as it would be by a restart. */
         if (in->state == UPSTREAM_RUNNING && (in->seq == 0 || in->seq < upstream_start_seq(in)) &&
@@ -241,7 +239,7 @@ static bool keep_or_add_upstream(struct sourcing *s, const struct stream_source 
         in->wanted = true;
         in->config = c;
     }
-    return ok && in != NULL;
+    return in != NULL;
 }
 
 static bool keep_or_add_upstreams(struct sourcing *s, const struct stream_config *c, int64_t now)
@@ -265,13 +263,13 @@ static void drop(struct sourcing *s, size_t slot)
 
 static bool track(struct sourcing *s)
 {
-    slice *names = calloc(s->count + 1, sizeof *names);
+    slice *names = must_calloc(s->count + 1, sizeof *names);
     size_t n = 0;
-    for (size_t i = 0; names != NULL && i < s->count; i++) {
+    for (size_t i = 0; i < s->count; i++) {
         if (s->slots[i] != NULL && !upstream_is_mirror(s->slots[i]))
             names[n++] = codec_out_slice(&s->slots[i]->name);
     }
-    enum store_rc rc = names == NULL ? STORE_NO_MEMORY : stream_track_sources(s->options.stream, names, n);
+    enum store_rc rc = stream_track_sources(s->options.stream, names, n);
     free(names);
     return rc == STORE_OK;
 }
@@ -356,30 +354,26 @@ static int by_origin(const void *a, const void *b)
 }
 
 /* Sets shares_origin of every upstream. An upstream whose consumer gets another name as a result requests a
- * new consumer. Returns false on allocation failure. */
-static bool find_shared_origins(struct sourcing *s, int64_t now)
+ * new consumer. */
+static void find_shared_origins(struct sourcing *s, int64_t now)
 {
     size_t n = s->by_name.count;
-    struct upstream **sorted = calloc(n + 1, sizeof(struct upstream *));
-    if (sorted == NULL)
-        return false;
+    struct upstream **sorted = must_calloc(n + 1, sizeof(struct upstream *));
     for (size_t i = 0; i < n; i++)
         sorted[i] = s->by_name.items[i].value;
     qsort(sorted, n, sizeof(struct upstream *), by_origin);
-    bool ok = true;
-    for (size_t i = 0; ok && i < n; i++) {
+    for (size_t i = 0; i < n; i++) {
         struct upstream *in = sorted[i];
         bool shares = (i > 0 && by_origin(&sorted[i - 1], &in) == 0) ||
                       (i + 1 < n && by_origin(&sorted[i + 1], &in) == 0);
         if (shares != in->shares_origin && in->placed && !in->config->has_consumer) {
-            ok = superseded_set(in, in->shares_origin);
+            superseded_set(in, in->shares_origin);
             in->requested_at = STORE_TIME_NONE;
             upstream_retry(in, false, now);
         }
         in->shares_origin = shares;
     }
     free(sorted);
-    return ok;
 }
 
 bool sourcing_update(struct sourcing *s, int64_t now)
@@ -393,7 +387,10 @@ bool sourcing_update(struct sourcing *s, int64_t now)
     }
     bool ok = keep_or_add_upstreams(s, config, now);
     bool changed = ok && drop_unwanted(s, old);
-    ok = ok && find_shared_origins(s, now) && (old != NULL || handovers_recover(s));
+    if (ok)
+        find_shared_origins(s, now);
+    if (ok && old == NULL)
+        handovers_recover(s);
     for (size_t i = 0; !ok && i < s->count; i++)
         drop(s, i);
     s->config = config;
@@ -445,10 +442,11 @@ struct sourcing *sourcing_new(const struct sourcing_options *o, int64_t now)
     s->options = *o;
     s->losses = stream_losses(o->stream);
     s->wake_requested = STORE_TIME_NONE;
-    s->account = s->domain = s->hdr[0] = s->hdr[1] = s->path = s->subject = s->text = js_out();
+    s->account = s->domain = s->text = MUST_OUT;
+    s->hdr[0] = s->hdr[1] = s->path = s->subject = js_out();
     codec_out_put(&s->account, o->account);
     codec_out_put(&s->domain, o->domain);
-    bool ok = codec_out_ok(&s->account) && codec_out_ok(&s->domain) && sourcing_update(s, now);
+    bool ok = sourcing_update(s, now);
     s->options.mirrored = SLICE_EMPTY;
     if (ok)
         return s;

@@ -30,7 +30,7 @@ struct sourcing_sink {
     /* Publishes in the stream's account. Returns false if the subject has no subscriber. */
     bool (*send)(void *ctx, const struct stream_message *);
     /* Subscribes in the stream's account. The owner passes the messages to sourcing_receive with this tag.
-     * Returns a handle, or NULL on allocation failure. */
+     * Returns a handle, or NULL if the subject is invalid. */
     void *(*subscribe)(void *ctx, slice subject, uint32_t tag);
     /* Ends a subscription. Messages that are already queued may still arrive with its tag. */
     void (*unsubscribe)(void *ctx, void *subscription);

@@ -225,9 +225,9 @@ static inline uint64_t upstream_start_seq(const struct upstream *in)
 
 /* Appends "STREAM FILTER DESTINATION", the name under which messages refer to their source. */
 void source_name(const struct stream_source *, struct codec_out *);
-/* Appends the name of the consumer on the origin, JS_MIRROR_<hash> or JS_SRC_<hash>. The source must be
- * part of `config`. Returns false on allocation failure. */
-bool source_consumer_name(slice account, slice domain, const struct stream_config *config,
+/* Appends the name of the consumer on the origin, JS_MIRROR_<hash> or JS_SRC_<hash>. The source must be part
+ * of `config`. */
+void source_consumer_name(slice account, slice domain, const struct stream_config *config,
                           const struct stream_source *, bool shares_origin, struct codec_out *);
 /* Appends `subject`, with its prefix $JS.API replaced by the source's external API prefix if it has one. */
 void source_api_subject(const struct stream_source *, slice subject, struct codec_out *);
@@ -250,14 +250,14 @@ void upstream_on_timeout(struct upstream *, int64_t now);
  * consumer. `config` contains the source. */
 void upstream_remove_consumer(const struct upstream *, const struct stream_config *config);
 /* Appends the subject of the request that deletes the upstream's consumer. Returns false if the user created
- * the consumer or the upstream yields to a rival, and on allocation failure. */
+ * the consumer or the upstream yields to a rival. */
 bool upstream_delete_subject(const struct upstream *, const struct stream_config *config, bool shares_origin,
                              struct codec_out *);
 /* Sends a delete request on the subject, and does not await its reply. */
 void source_send_delete(const struct sourcing *, slice subject);
 
-/* Sends an empty request on the subject. Returns the subscription for its reply, or NULL on allocation
- * failure and for tag 0. */
+/* Sends an empty request on the subject. Returns the subscription for its reply, or NULL for an invalid
+ * subject and for tag 0. */
 void *source_request(const struct sourcing *, slice subject, uint32_t tag);
 /* Returns whether an API reply is a success, or an error that a repetition would get too. */
 bool source_reply_is_final(slice reply);
@@ -286,11 +286,10 @@ void upstream_locate(struct upstream *);
 
 static inline slice superseded_subject(const struct upstream *in)
 {
-    return codec_out_ok(&in->superseded) ? codec_out_slice(&in->superseded) : SLICE_EMPTY;
+    return codec_out_slice(&in->superseded);
 }
-/* Notes for deletion the consumer whose name the upstream had with that value of `shares_origin`. Returns
- * false on allocation failure. */
-bool superseded_set(struct upstream *, bool shares_origin);
+/* Notes for deletion the consumer whose name the upstream had with that value of `shares_origin`. */
+void superseded_set(struct upstream *, bool shares_origin);
 /* Notes the recorded consumer if the upstream now uses another name. */
 void superseded_recover(struct upstream *, const struct attachment *);
 /* Sends or repeats the request that deletes the superseded consumer. The upstream must be running. */
@@ -325,8 +324,8 @@ bool runs_are_several(slice runs);
 
 /* ---- handover.c ---- */
 
-/* Finds the predecessors that an earlier leader or process has left. Returns false on allocation failure. */
-bool handovers_recover(struct sourcing *);
+/* Finds the predecessors that an earlier leader or process has left. */
+void handovers_recover(struct sourcing *);
 /* Records an upstream of `config` that an update removes. After false, the caller removes its consumer. */
 bool handover_retire(const struct upstream *, const struct stream_config *config);
 /* Erases the facts of a removed source. The result is that of stream_record. */

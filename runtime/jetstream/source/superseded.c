@@ -32,10 +32,10 @@ static void warn_of_other_owner(const struct upstream *in, slice subject)
         (int)subject.len, (const char *)subject.ptr);
 }
 
-bool superseded_set(struct upstream *in, bool shares_origin)
+void superseded_set(struct upstream *in, bool shares_origin)
 {
     in->superseded.len = 0;
-    return upstream_delete_subject(in, in->all->config, shares_origin, &in->superseded);
+    (void)upstream_delete_subject(in, in->all->config, shares_origin, &in->superseded);
 }
 
 /* An external origin is left alone after a change of the account or domain, because this stream may be a
@@ -43,7 +43,7 @@ bool superseded_set(struct upstream *in, bool shares_origin)
 void superseded_recover(struct upstream *in, const struct attachment *a)
 {
     const struct stream_config *config = in->all->config;
-    SCOPED_OUT own = js_out(), sibling = js_out();
+    SCOPED_OUT own = MUST_OUT, sibling = MUST_OUT;
     if (upstream_delete_subject(in, config, in->shares_origin, &own) &&
         upstream_delete_subject(in, config, !in->shares_origin, &sibling) &&
         !slice_eq(a->delete_subject, codec_out_slice(&own)) &&

@@ -156,7 +156,7 @@ static void note_if_sought_message(struct sourcing *s, const struct store_msg *m
         return;
     s->text.len = 0;
     source_header_name(&h, &s->text);
-    struct upstream *in = codec_out_ok(&s->text) ? names_get(&s->by_name, codec_out_slice(&s->text)) : NULL;
+    struct upstream *in = names_get(&s->by_name, codec_out_slice(&s->text));
     if (!is_sought(in) || h.seq != in->seq)
         return;
     int64_t recorded = source_number(msg_header(m->hdr, SLICE_LIT(SOURCE_TIME_HEADER)));

@@ -100,7 +100,8 @@ static bool reserve_id(struct stream *s, const struct incoming *d)
 static void record_msg_id(struct stream *s, const struct incoming *d, uint64_t seq)
 {
     slice id = header_value(&d->headers, HEADER_MSG_ID);
-    s->last_id_lost = !out_set(&s->last_id, id);
+    out_set(&s->last_id, id);
+    s->last_id_lost = false;
     if (id.len > 0 && keeps_id(s, d->hdr))
         (void)msg_ids_add(&s->ids, id, seq, window_start(s, d));
 }

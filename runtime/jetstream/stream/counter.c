@@ -189,7 +189,7 @@ static enum verdict derive_source_increment(struct incoming *d, struct origins *
 {
     struct decimal total, before = {0};
     slice source = header_value(&d->headers, HEADER_STREAM_SOURCE), subject = field(source, 4);
-    struct codec_out text = js_out();
+    SCOPED_OUT text = js_out();
     struct origin n = {.stream = arena_copy(o->arena, field(source, 0)),
                        .subject = arena_copy(o->arena, subject.len > 0 ? subject : d->subject)};
     if (!read_total(d->data, o->arena, &total))
@@ -200,7 +200,6 @@ static enum verdict derive_source_increment(struct incoming *d, struct origins *
     }
     decimal_add(&text, total, (struct decimal){0});
     n.total = codec_out_ok(&text) ? arena_copy(o->arena, codec_out_slice(&text)) : SLICE_EMPTY;
-    free(text.ptr);
     decimal_add(incr, total, decimal_negated(before));
     if (n.total.len == 0 || !codec_out_ok(incr))
         return refuse_no_memory(d);
@@ -231,7 +230,7 @@ static enum verdict write_total(struct incoming *d, struct decimal last, struct 
 static enum verdict count(struct incoming *d, const struct store_msg *last, struct origins *o)
 {
     struct decimal before = {0}, incr;
-    struct codec_out grown = js_out(), json = js_out();
+    SCOPED_OUT grown = js_out(), json = js_out();
     enum verdict v = VERDICT_PASS;
     if (last != NULL && (!read_total(last->data, o->arena, &before)))
         return refuse(d, JS_ERR_MESSAGE_COUNTER_BROKEN);
@@ -251,8 +250,6 @@ static enum verdict count(struct incoming *d, const struct store_msg *last, stru
         decimal_read(header_value(&d->headers, HEADER_INCR), &incr);
         v = write_total(d, before, incr);
     }
-    free(grown.ptr);
-    free(json.ptr);
     return v;
 }
 

@@ -36,9 +36,7 @@ static enum store_rc list_found(struct expansion *x, struct store_filter *litera
     if (x->found.count == 0)
         return STORE_NOT_FOUND;
     if (x->subjects == NULL)
-        x->subjects = calloc(x->found.count, sizeof *x->subjects);
-    if (x->subjects == NULL)
-        return STORE_NO_MEMORY;
+        x->subjects = must_calloc(x->found.count, sizeof *x->subjects);
     for (size_t i = 0; i < x->found.count; i++)
         x->subjects[i] = x->found.items[i].name;
     *literals = (struct store_filter){.subjects = x->subjects, .count = x->found.count};

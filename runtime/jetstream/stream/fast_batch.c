@@ -110,7 +110,7 @@ static struct fast_batch **open_batch(struct stream *s, const struct fast_positi
     memcpy(b->id, slice_ptr(p->id), p->id.len);
     b->gap_ok = p->gap_ok;
     b->through = stream_last(s);
-    b->reply = js_out();
+    b->reply = MUST_OUT;
     b->touched = now;
     b->next = s->fast;
     s->fast = b;
@@ -240,8 +240,7 @@ static void stored(const struct incoming *d, const struct fast_position *p, stru
     b->mark = reply_mark(d->s);
     b->landed = p->seq;
     advance_landed(b);
-    /* On allocation failure, only the progress report of a new leader is lost. */
-    (void)out_set(&b->reply, d->entry->message.reply);
+    out_set(&b->reply, d->entry->message.reply);
     if (!end_if_none_in_flight(d, at))
         acknowledge(d, b);
 }
@@ -325,7 +324,7 @@ static void track_as_follower(const struct incoming *d, const struct fast_positi
     b->last = b->landed = p->seq;
     b->stored = seq;
     b->touched = d->now;
-    (void)out_set(&b->reply, d->entry->message.reply);
+    out_set(&b->reply, d->entry->message.reply);
 }
 
 bool fast_applied(const struct incoming *d, uint64_t seq)

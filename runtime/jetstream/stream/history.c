@@ -224,7 +224,7 @@ void history_erase(struct stream *s, uint64_t seq)
         return;
     if ((seq == stream_last(s) || s->config.has_mirror) && s->last_id.len > 0 &&
         !is_digest(codec_out_slice(&s->last_id)))
-        s->last_id_lost |= !out_set(&s->last_id, digest_of_id(codec_out_slice(&s->last_id), text));
+        out_set(&s->last_id, digest_of_id(codec_out_slice(&s->last_id), text));
     const struct fact *known = facts_get(&s->facts, FACT_LAST_ID, SLICE_EMPTY);
     if (known != NULL && known->as_of == seq) {
         const slice id = seq == stream_last(s) ? codec_out_slice(&s->last_id) : SLICE_EMPTY;
@@ -398,7 +398,8 @@ bool stream_history_read(struct stream *s, slice bytes, uint64_t last)
     slice last_id = take_bytes(&r, take_uv(&r));
     if (r.bad)
         return false;
-    s->last_id_lost = !out_set(&s->last_id, last_id) || lost;
+    out_set(&s->last_id, last_id);
+    s->last_id_lost = lost;
     if (reader_left(&r) == 0)
         return true;
     s->history.has_snapshot_ids = stream_ids_read(s, take_bytes(&r, reader_left(&r))) == STORE_OK;

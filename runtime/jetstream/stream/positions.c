@@ -58,7 +58,7 @@ bool positions_note(struct incoming *d)
     source_header_name(&h, name);
     s->snapshot_last_ts = 0;
     const struct source_position p = {h.seq, h.identity, d->entry->decision.origin};
-    return codec_out_ok(name) && history_note(d, FACT_POSITION, codec_out_slice(name), encode(&p, room));
+    return history_note(d, FACT_POSITION, codec_out_slice(name), encode(&p, room));
 }
 
 /* Records a position that lacks the origin's times, unless the facts have the same position or a later one.

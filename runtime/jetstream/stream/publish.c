@@ -74,7 +74,6 @@ bool propose_message(const struct incoming *d, const struct stream_entry *e)
     if (!inflight_add(&s->inflight, &m))
         return false;
     if (s->options.log.propose(s->options.log.ctx, &timed)) {
-        /* After an allocation failure `proposed_id` is empty, and matches no expected ID. */
         out_set(&s->proposed_id, m.id);
         return true;
     }

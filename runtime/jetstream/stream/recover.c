@@ -2,6 +2,7 @@
  * messages that its history does not cover. It reads nothing from a tier. */
 #include "jetstream/stream/stream_private.h"
 
+#include "base/array.h"
 #include "base/turn_work.h"
 #include "store/loss.h"
 #include "store/msg_ttl.h"
@@ -19,7 +20,8 @@ void recover_last_id(struct stream *s, uint64_t last)
     struct store_msg m;
     const struct fact *f = facts_get(&s->facts, FACT_LAST_ID, SLICE_EMPTY);
     if (f != NULL && f->as_of == last) {
-        s->last_id_lost = !out_set(&s->last_id, f->value);
+        out_set(&s->last_id, f->value);
+        s->last_id_lost = false;
         return;
     }
     bool there = store_load(store_local(s->store), last, &m) == STORE_OK;
@@ -71,10 +73,11 @@ static enum store_rc check_pending(struct stream *s, const struct headers *h, ui
 {
     uint64_t held = 0;
     enum store_rc rc = STORE_OK;
-    if (slice_eq_str(header_value(h, HEADER_SCHEDULE_NEXT), "purge"))
-        rc = out_set(&s->copy_subject, header_value(h, HEADER_SCHEDULER))
-                 ? stream_last_of(s, codec_out_slice(&s->copy_subject), &held)
-                 : STORE_NO_MEMORY;
+    if (slice_eq_str(header_value(h, HEADER_SCHEDULE_NEXT), "purge")) {
+        SCOPED_OUT schedule = MUST_OUT;
+        codec_out_put(&schedule, header_value(h, HEADER_SCHEDULER));
+        rc = stream_last_of(s, codec_out_slice(&schedule), &held);
+    }
     *pending = held > 0 && held <= before;
     return rc;
 }

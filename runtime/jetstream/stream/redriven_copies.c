@@ -87,15 +87,15 @@ enum store_rc copies_load_last(struct stream *s, slice filter, struct store_msg 
 struct last_search {
     const struct stream *stream;
     struct seqset seqs;
-    bool has_copy, failed;
+    bool has_copy;
 };
 
 static bool note_last(void *ctx, uint64_t first, uint64_t last)
 {
     struct last_search *x = ctx;
     x->has_copy |= fact_of(x->stream, first) != NULL;
-    x->failed = !seqset_insert_range(&x->seqs, first, last);
-    return !x->failed;
+    seqset_insert_range(&x->seqs, first, last);
+    return true;
 }
 
 /* Replaces each copy in the set by the last other message of its subject. */
@@ -144,9 +144,7 @@ enum store_rc copies_last_msgs(struct stream *s, struct store_filter filter, uin
     struct last_search x = {.stream = s};
     enum store_rc rc =
         s->facts.had_redriven ? store_last_seqs(s->store, filter, max_seq, allowed, note_last, &x) : STORE_OK;
-    if (x.failed) {
-        rc = STORE_NO_MEMORY;
-    } else if (!x.has_copy) {
+    if (!x.has_copy) {
         rc = store_last_msgs(s->store, filter, min_seq, max_seq, allowed, fn, ctx, total);
     } else if (rc == STORE_OK && (rc = replace_copies(s, &x.seqs)) == STORE_OK) {
         seqset_remove_below(&x.seqs, min_seq);

@@ -211,14 +211,12 @@ enum verdict rule_expected_last_id(struct incoming *d)
 /* Refuses an invalid rollup value. The error quotes the value with its ASCII letters in lower case. */
 static enum verdict bad_rollup(struct incoming *d, slice value)
 {
-    SCOPED_OUT lower = js_out(), text = js_out();
-    for (size_t i = 0; i < value.len; i++)
+    SCOPED_OUT lower = MUST_OUT, text = MUST_OUT;
+    for (size_t i = 0; i < value.len && i < JS_FAILURE_TEXT; i++)
         codec_out_byte(&lower, (char)tolower(value.ptr[i]));
     codec_out_put(&text, SLICE_LIT("rollup value invalid: "));
-    if (codec_out_ok(&lower))
-        codec_quote(&text, codec_out_slice(&lower));
-    js_fail_two(d->why, JS_ERR_STREAM_ROLLUP_FAILED, codec_out_ok(&text) ? codec_out_slice(&text) : value,
-                SLICE_EMPTY);
+    codec_quote(&text, codec_out_slice(&lower));
+    js_fail_two(d->why, JS_ERR_STREAM_ROLLUP_FAILED, codec_out_slice(&text), SLICE_EMPTY);
     return VERDICT_REFUSED;
 }
 

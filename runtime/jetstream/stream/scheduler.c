@@ -487,7 +487,8 @@ static enum store_rc make_message(struct stream *s, const struct store_msg *sche
     if (rc != STORE_OK)
         from = *schedule;
     write_headers(&s->copy_hdr, schedule, &from, next);
-    if (!out_set(&s->fired, from.data) || !codec_out_ok(&s->copy_hdr))
+    out_set(&s->fired, from.data);
+    if (!codec_out_ok(&s->fired) || !codec_out_ok(&s->copy_hdr))
         return STORE_NO_MEMORY;
     const struct stream_entry e = {.kind = STREAM_STORE,
                                    .sourced = true,

@@ -36,13 +36,10 @@ void stream_log(struct stream *s, int level, const char *fmt, ...)
     s->options.sink.log(s->options.sink.ctx, level, line);
 }
 
-bool out_set(struct codec_out *out, slice bytes)
+void out_set(struct codec_out *out, slice bytes)
 {
     out->len = 0;
     codec_out_put(out, bytes);
-    if (!codec_out_ok(out))
-        out->len = 0;
-    return out->len == bytes.len;
 }
 
 /* ---- the store's reports ---- */
@@ -201,7 +198,7 @@ bool stream_has_long_work(const struct stream *s)
 /* ---- lifecycle ---- */
 
 /* Builds the constant prefix of every PubAck. The Go server also writes it without a JSON encoder. */
-static bool write_ack_head(struct stream *s)
+static void write_ack_head(struct stream *s)
 {
     struct codec_out *out = &s->ack_head;
     out->len = 0;
@@ -212,17 +209,17 @@ static bool write_ack_head(struct stream *s)
         codec_quote(out, codec_out_slice(&s->domain));
     }
     codec_out_put(out, SLICE_LIT(",\"seq\":"));
-    return codec_out_ok(out);
 }
 
-#define BUFFERS 16
+/* The first buffers hold names and IDs. A message can make the others large. */
+enum { BOUNDED_BUFFERS = 7, BUFFERS = 16 };
 
 static void buffers_of(struct stream *s, struct codec_out *out[BUFFERS])
 {
-    struct codec_out *all[BUFFERS] = {&s->domain,   &s->ack_head, &s->last_id,      &s->subject,
-                                      &s->hdr[0],   &s->hdr[1],   &s->data,         &s->copy_subject,
-                                      &s->copy_hdr, &s->account,  &s->account_hash, &s->ack,
-                                      &s->firing,   &s->fired,    &s->proposed_id,  &s->source_name};
+    struct codec_out *all[BUFFERS] = {&s->domain,   &s->account,     &s->account_hash, &s->ack_head,
+                                      &s->last_id,  &s->proposed_id, &s->source_name,  &s->subject,
+                                      &s->hdr[0],   &s->hdr[1],      &s->data,         &s->copy_subject,
+                                      &s->copy_hdr, &s->ack,         &s->firing,       &s->fired};
     memcpy(out, all, sizeof(all));
 }
 
@@ -244,7 +241,7 @@ struct stream *stream_new(const struct stream_options *o)
     struct codec_out *out[BUFFERS];
     buffers_of(s, out);
     for (size_t i = 0; i < BUFFERS; i++)
-        *out[i] = js_out();
+        *out[i] = i < BOUNDED_BUFFERS ? MUST_OUT : js_out();
     s->options = *o;
     s->options.config = NULL;
     s->leads = o->log.propose == NULL;
@@ -255,12 +252,14 @@ struct stream *stream_new(const struct stream_options *o)
     s->inflight.seed = s->facts.index.seed = s->ids.seed;
     s->inflight.max_per_subject = o->config->max_msgs_per_subject;
     registry_init(&s->consumer_registry, s->ids.seed);
-    if (!stream_config_copy(&s->config, o->config) || !out_set(&s->domain, o->domain) ||
-        !out_set(&s->account, o->account) || !out_set(&s->account_hash, o->account_hash) ||
-        !write_ack_head(s) || !mappings_make(&s->mappings, &s->config)) {
+    if (!stream_config_copy(&s->config, o->config) || !mappings_make(&s->mappings, &s->config)) {
         stream_free(s);
         return NULL;
     }
+    out_set(&s->domain, o->domain);
+    out_set(&s->account, o->account);
+    out_set(&s->account_hash, o->account_hash);
+    write_ack_head(s);
     policy_start(s);
     make_chores(s);
     s->view = (struct consumer_stream){.config = &s->config,

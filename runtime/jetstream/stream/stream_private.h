@@ -527,8 +527,8 @@ static inline enum long_step step_result(enum store_rc rc)
 {
     return rc == STORE_MORE ? LONG_MORE : rc == STORE_AGAIN ? LONG_WAIT : LONG_DONE;
 }
-/* Replaces the buffer's content. On allocation failure it empties the buffer and returns false. */
-bool out_set(struct codec_out *, slice bytes);
+/* Replaces the buffer's content. */
+void out_set(struct codec_out *, slice bytes);
 
 /* Returns the hooks through which a tier reports to the stream. The local store reports to the tier through
  * stream_store_hooks. */

@@ -68,13 +68,12 @@ void trace_outcome(const struct incoming *d)
     const struct stream_sink *sink = &d->s->options.sink;
     if (d->entry->trace == NULL || sink->trace == NULL)
         return;
-    struct codec_out error = js_out();
+    SCOPED_OUT error = MUST_OUT;
     put_error(&error, d);
     codec_out_byte(&error, '\0');
-    const char *text = codec_out_ok(&error) ? (const char *)error.ptr : d->why->text;
+    const char *text = (const char *)error.ptr;
     const struct stream_trace_event e = {.subject = d->checked ? d->subject : SLICE_EMPTY,
                                          .error = text[0] != '\0' ? text : NULL,
                                          .no_interest = d->no_interest};
     sink->trace(sink->ctx, d->entry->trace, &e);
-    free(error.ptr);
 }

@@ -538,29 +538,22 @@ static uint32_t publish(struct mqtt_account *a, struct net_loop *l, struct messa
     return m->subject.len == 0 ? 0 : delivery_publish(d, &from, a->account, m);
 }
 
-/* Returns the subject for a JetStream API request, with the configured domain if there is one. The caller
- * frees the result if it is not `subject` itself. It is empty on allocation failure. */
-static slice subject_in_domain(const struct mqtt_account *a, slice subject)
+/* Returns the subject for a JetStream API request, with the configured domain if there is one. The result may
+ * lie in `out`. */
+static slice subject_in_domain(const struct mqtt_account *a, slice subject, struct codec_out *out)
 {
-    static const char api[] = "$JS.API.";
-    if (a->domain[0] == '\0' || !slice_starts(subject, slice_str(api)))
+    if (a->domain[0] == '\0' || !slice_starts(subject, SLICE_LIT("$JS.API.")))
         return subject;
-    size_t room = subject.len + strlen(a->domain) + 2;
-    char *text = malloc(room);
-    if (text == NULL)
-        return SLICE_EMPTY;
-    int n = snprintf(text, room, "$JS.%s.%.*s", a->domain, LOG_SLICE(slice_from(subject, 4)));
-    return slice_make(text, (size_t)n);
+    *out = MUST_JOIN(SLICE_LIT("$JS."), slice_str(a->domain), slice_from(subject, strlen("$JS")));
+    return codec_out_slice(out);
 }
 
 static void send_unawaited(struct mqtt_account *a, struct net_loop *l, struct message *m, bool calls_api)
 {
-    slice given = m->subject, subject = subject_in_domain(a, given);
-    m->subject = subject;
-    if (subject.len > 0 && !a->host->calls[l->index].stopped)
+    SCOPED_OUT in_domain = MUST_OUT;
+    m->subject = subject_in_domain(a, m->subject, &in_domain);
+    if (m->subject.len > 0 && !a->host->calls[l->index].stopped)
         publish(a, l, m, calls_api);
-    if (subject.len > 0 && subject.ptr != given.ptr)
-        free((void *)(uintptr_t)subject.ptr);
 }
 
 void mqtt_publish_internal(struct mqtt_account *a, struct net_loop *l, slice subject, slice hdr, slice body)
@@ -688,26 +681,22 @@ bool mqtt_send_request(struct mqtt_account *a, struct net_loop *l, const struct 
     struct mqtt_request_table *list = &a->host->calls[l->index];
     struct mqtt_pending_request *again = q->handle != NULL ? *q->handle : NULL;
     char room[MQTT_REPLY_MAX];
-    struct codec_out on_stack = codec_out_on(room, sizeof room), hdr = {.grow = array_grow_out};
-    if (list->stopped)
+    struct codec_out on_stack = codec_out_on(room, sizeof room);
+    SCOPED_OUT hdr = MUST_OUT, in_domain = MUST_OUT;
+    if (list->stopped || q->subject.len == 0)
         return false;
-    slice subject = subject_in_domain(a, q->subject);
     uint64_t id = again != NULL ? again->id : ++list->last_id;
-    struct message m = {.subject = subject,
+    struct message m = {.subject = subject_in_domain(a, q->subject, &in_domain),
                         .reply = reply_subject(a->host, q, l->index, id, &on_stack),
                         .hdr = q->hdr.len > 0 || q->kind[0] == 'Q' ? q->hdr : client_info_header(a, &hdr),
                         .data = q->body};
-    bool sent = subject.len > 0 && codec_out_ok(&hdr);
-    if (sent && again == NULL)
-        sent = submit(
+    if (again == NULL)
+        return submit(
             &(struct mqtt_pending_request){.id = id, .loop = l, .account = a, .answer = fn, .ctx = ctx}, q,
             &m);
-    else if (sent && !again->waits)
+    if (!again->waits)
         send_attempt(again, &m);
-    free(hdr.ptr);
-    if (subject.len > 0 && subject.ptr != q->subject.ptr)
-        free((void *)(uintptr_t)subject.ptr);
-    return sent;
+    return true;
 }
 
 bool mqtt_pause(struct mqtt_account *a, struct net_loop *l, int64_t delay, mqtt_reply_fn *fn, void *ctx,

@@ -76,10 +76,8 @@ bool mqtt_copy_follows_mapping(const struct share *share, slice before, slice af
 {
     if (slice_eq(before, after))
         return true;
-    SCOPED_OUT stored = {.grow = array_grow_out};
-    codec_out_put(&stored, STORED_PREFIX);
-    codec_out_put(&stored, before);
-    return share != NULL && codec_out_ok(&stored) &&
+    SCOPED_OUT stored = MUST_JOIN(STORED_PREFIX, before);
+    return share != NULL &&
            account_mappings_all(share->mappings, codec_out_slice(&stored), is_stored_form, &after);
 }
 

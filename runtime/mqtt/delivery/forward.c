@@ -1,5 +1,6 @@
 #include "mqtt/delivery/forward.h"
 
+#include "base/array.h"
 #include "mqtt/delivery/copy.h"
 #include "mqtt/delivery/edge.h"
 #include "delivery/msg_trace.h"
@@ -137,12 +138,11 @@ static bool publish_copy(struct delivery *d, struct account *a, struct message c
 static bool relay(struct delivery *d, struct account *a, const struct message *m, slice line, bool tries_once,
                   struct mqtt_held_ack *held)
 {
-    struct byte_buf subject = {0}, hdr = {0};
+    SCOPED_BUF hdr = {0};
     if (m->shown.len > 0 || m->subject.ptr[0] == '$' || (d->trace != NULL && d->trace->start.only))
         return false;
     const bool is_direct = !mqtt_relay_exists(d, a) && mqtt_store_listens(d, a);
-    buf_slice(&subject, SLICE_LIT("$MQTT.msgs."));
-    buf_slice(&subject, m->subject);
+    SCOPED_OUT subject = MUST_JOIN(SLICE_LIT("$MQTT.msgs."), m->subject);
     mqtt_put_copy_lines(m->hdr, 0, &hdr);
     if (m->reply.len > 0 && !mqtt_copy_is_confirmed(m->reply)) {
         buf_slice(&hdr, SLICE_LIT("Nmqtt-Reply:"));
@@ -151,13 +151,13 @@ static bool relay(struct delivery *d, struct account *a, const struct message *m
     }
     buf_slice(&hdr, line);
     buf_slice(&hdr, SLICE_LIT("\r\n"));
-    const struct message copy = {.subject = buf_view(&subject), .hdr = buf_view(&hdr), .data = m->data};
-    const bool is_whole = !subject.failed && !hdr.failed;
-    bool is_taken = is_whole && mqtt_relay_write(d, a, &copy, held);
-    if (is_whole && !is_taken && (is_direct || tries_once) && (held == NULL || !held->is_refused))
+    const struct message copy = {
+        .subject = codec_out_slice(&subject), .hdr = buf_view(&hdr), .data = m->data};
+    if (hdr.failed)
+        return false;
+    bool is_taken = mqtt_relay_write(d, a, &copy, held);
+    if (!is_taken && (is_direct || tries_once) && (held == NULL || !held->is_refused))
         is_taken = publish_copy(d, a, copy) && is_direct;
-    buf_free(&subject);
-    buf_free(&hdr);
     return is_taken;
 }
 

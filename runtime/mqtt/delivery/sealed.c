@@ -1,6 +1,7 @@
 #include "mqtt/delivery/sealed.h"
 
 #include "account/permissions.h"
+#include "base/array.h"
 #include "delivery/api_guard.h"
 #include "delivery/import_private.h"
 #include "mqtt/delivery/edge.h"
@@ -144,19 +145,17 @@ void import_note_unstored(struct delivery *d, struct account *responder, const s
 {
     const bool is_singleton = a->response == SHARE_SINGLETON;
     char hdr[sizeof MQTT_SYNCED_HEAD + sizeof SEALED_ID_PREFIX + SEALED_ID + 48], span[24] = "";
-    SCOPED_BUF to = {0};
     struct message_sizes sizes;
     if (!is_singleton)
         snprintf(span, sizeof span, "-%" PRId64, is_last ? 0 : env_wall_ns(d->host->env) / SEALED_NOTE_SPAN);
     snprintf(hdr, sizeof hdr, MQTT_SYNCED_HEAD "Nats-Msg-Id:" SEALED_ID_PREFIX "%.*s%s\r\n\r\n", SEALED_ID,
              (const char *)import_sealed_token(subject).ptr, span);
-    buf_slice(&to, SLICE_LIT("$MQTT.msgs.$"));
-    buf_slice(&to, is_singleton ? SLICE_LIT("MQTT.responded") : subject);
-    struct message note = {.subject = buf_view(&to),
+    SCOPED_OUT to =
+        MUST_JOIN(SLICE_LIT("$MQTT.msgs.$"), is_singleton ? SLICE_LIT("MQTT.responded") : subject);
+    struct message note = {.subject = codec_out_slice(&to),
                            .hdr = slice_str(hdr),
                            .data = is_last ? SLICE_LIT(SEALED_END) : SLICE_EMPTY};
     message_sizes(&note, &sizes);
-    if (!to.failed)
-        delivery_publish_inside(d, &(struct origin){.from = FROM_INTERNAL},
-                                is_singleton ? a->requestor : responder, &note);
+    delivery_publish_inside(d, &(struct origin){.from = FROM_INTERNAL},
+                            is_singleton ? a->requestor : responder, &note);
 }

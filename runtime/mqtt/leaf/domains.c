@@ -126,8 +126,6 @@ static bool get_remote_store(const struct leaf *f, char hash[MQTT_NAME_HASH])
 
 static void put_hash(struct codec_out *out, const char *key, const char hash[MQTT_NAME_HASH])
 {
-    if (!codec_out_ok(out))
-        return;
     out->len -= sizeof "}\r\n" - 1;
     codec_out_put(out, slice_str(key));
     codec_out_put(out, slice_make(hash, MQTT_NAME_HASH));

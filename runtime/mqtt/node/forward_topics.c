@@ -151,18 +151,13 @@ static slice mapped(const struct copies *c, slice subject)
 /* The mapping of a topic's own subject takes precedence over one of its stored subject. */
 static void add_mapped(const struct copies *c, enum forward_way way, slice topic)
 {
-    struct byte_buf stored = {0};
     const slice live = mapped(c, topic);
     if (!slice_eq(live, topic)) {
         add_copy(c, way, live);
         return;
     }
-    buf_slice(&stored, SLICE_LIT(QUEUES_TOPICS));
-    buf_slice(&stored, topic);
-    if (!stored.failed)
-        add_copy(c, way, mqtt_stored_topic(mapped(c, buf_view(&stored))));
-    c->out->failed |= stored.failed;
-    buf_free(&stored);
+    SCOPED_OUT stored = MUST_JOIN(SLICE_LIT(QUEUES_TOPICS), topic);
+    add_copy(c, way, mqtt_stored_topic(mapped(c, codec_out_slice(&stored))));
 }
 
 /* An import of either kind: it takes `pattern` to `fixed`, unless it has a transform or keeps the subject. */
@@ -175,7 +170,7 @@ struct import {
 
 static void add_imported(const struct copies *c, const struct import *im, slice subject)
 {
-    struct codec_out text = {.grow = array_grow_out};
+    SCOPED_OUT text = {.grow = array_grow_out};
     if (!codec_subject_matches(im->pattern, subject))
         return;
     if (im->transform != NULL)
@@ -185,7 +180,6 @@ static void add_imported(const struct copies *c, const struct import *im, slice 
     c->out->failed |= !codec_out_ok(&text);
     if (!c->out->failed && local.len > 0)
         (im->way == FORWARD_SERVICE_IMPORT ? add_mapped : add_copy)(c, im->way, local);
-    free(text.ptr);
 }
 
 /* Returns `c` for a message that crosses a service import, with the terms for the responses to it. */
@@ -336,7 +330,6 @@ static bool domain_has_messages_stream(const struct hosted_stream *h)
  * stream, which $MQTT_msgs must not see. Only the last token identifies the request. */
 static void write_awaited(struct hosted_stream *h, struct stream_message m)
 {
-    struct byte_buf reply = {0};
     if (slice_starts(m.reply, SLICE_LIT(MQTT_COPIES_REPLY))) {
         const uint8_t *dot = memrchr(m.reply.ptr, '.', m.reply.len);
         /* Without the subscription the copy is repeated. */
@@ -347,20 +340,17 @@ static void write_awaited(struct hosted_stream *h, struct stream_message m)
         js_shard_send(h->shard, h->account, &(struct js_outgoing){.to = m.reply});
         return;
     }
-    const uint8_t *order = memmem(m.reply.ptr, m.reply.len, ".MS.", 4);
-    buf_slice(&reply, m.reply);
-    if (order != NULL && !reply.failed)
-        reply.ptr[order - m.reply.ptr + 2] = 'R';
-    m.reply = buf_view(&reply);
-    if (!reply.failed) /* After any failure the publisher repeats its message. */
-        write_republished(h, &m, MQTT_KEEPS_ID);
-    buf_free(&reply);
+    SCOPED_OUT reply = MUST_JOIN(m.reply);
+    uint8_t *order = memmem(reply.ptr, reply.len, ".MS.", 4);
+    if (order != NULL)
+        order[2] = 'R';
+    m.reply = codec_out_slice(&reply);
+    write_republished(h, &m, MQTT_KEEPS_ID); /* After a failure the publisher repeats its message. */
 }
 
 /* mqtt/stream/republish.c describes the messages with a reply subject. */
 bool hosted_mqtt_republished(struct hosted_stream *h, const struct stream_message *m)
 {
-    struct byte_buf subject = {0};
     if (!mqtt_copy_is_announced(m->hdr))
         return false;
     if (m->reply.len > 0 && mqtt_stored_topic(m->subject).len > 0)
@@ -369,14 +359,9 @@ bool hosted_mqtt_republished(struct hosted_stream *h, const struct stream_messag
         return false;
     if (m->reply.len > 0 && domain_has_messages_stream(h))
         return true;
-    buf_slice(&subject, SLICE_LIT(QUEUES_TOPICS));
-    buf_slice(&subject, m->subject);
-    const bool is_taken =
-        !subject.failed &&
-        write_republished(
-            h, &(struct stream_message){.subject = buf_view(&subject), .hdr = m->hdr, .data = m->data}, 0);
-    buf_free(&subject);
-    return is_taken;
+    SCOPED_OUT subject = MUST_JOIN(SLICE_LIT(QUEUES_TOPICS), m->subject);
+    return write_republished(
+        h, &(struct stream_message){.subject = codec_out_slice(&subject), .hdr = m->hdr, .data = m->data}, 0);
 }
 
 /* ---- sites ---- */

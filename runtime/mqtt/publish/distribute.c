@@ -49,20 +49,17 @@ static slice pub_header(const struct mqtt_publisher *s, const struct mqtt_public
 
 bool mqtt_may_use_targets(struct client *c, const struct mqtt_publication *p)
 {
-    struct codec_out hdr = {.grow = array_grow_out};
+    SCOPED_OUT hdr = {.grow = array_grow_out};
     if (c->principal.perms == NULL)
         return true;
     if (p->lines.len > 0) {
         codec_out_put(&hdr, SLICE_LIT("NATS/1.0\r\n"));
         mqtt_properties_expose(p->lines, may_trace, c, &hdr);
     }
-    bool allowed =
-        codec_out_ok(&hdr) && client_may_use_targets(c, &(struct message){.subject = p->subject,
-                                                                          .reply = p->reply,
-                                                                          .hdr = codec_out_slice(&hdr),
-                                                                          .data = p->payload});
-    free(hdr.ptr);
-    return allowed;
+    return codec_out_ok(&hdr) && client_may_use_targets(c, &(struct message){.subject = p->subject,
+                                                                             .reply = p->reply,
+                                                                             .hdr = codec_out_slice(&hdr),
+                                                                             .data = p->payload});
 }
 
 /* Returns `prefix` followed by the subject, which the caller frees. */

@@ -128,11 +128,10 @@ static bool send_request_for_ack(struct mqtt_ack *a, const struct mqtt_request *
 /* Requests the message that is staged on this subject. Returns false after closing the connection. */
 static bool load_staged(struct mqtt_ack *a, slice subject, mqtt_reply_fn *fn)
 {
-    SCOPED_OUT body = {.grow = array_grow_out};
+    SCOPED_OUT body = MUST_OUT;
     const struct mqtt_request q = {.kind = "ML",
                                    .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_qos2in"),
-                                   .body =
-                                       subject.len > 0 ? mqtt_last_msg_body(subject, &body) : SLICE_EMPTY};
+                                   .body = mqtt_last_msg_body(subject, &body)};
     return send_request_for_ack(a, &q, fn);
 }
 
@@ -216,16 +215,14 @@ static void publish_for_closed(const struct mqtt_publication *p, struct mqtt_ack
 
 /* ---- QoS 2 ---- */
 
-/* The subject on which a QoS 2 message waits for its PUBREL. The caller frees *text. */
-static slice stage_subject(const struct client *c, uint16_t id, char **text)
+/* Appends and returns the subject on which a QoS 2 message waits for its PUBREL. */
+static slice stage_subject(const struct client *c, uint16_t id, struct codec_out *out)
 {
     char last[8];
-    struct codec_out out = {.grow = array_grow_out};
     snprintf(last, sizeof last, "%u", id);
-    mqtt_put_stage_prefix(mqtt_of(c)->session, &out);
-    codec_out_put(&out, slice_str(last));
-    *text = (char *)out.ptr;
-    return codec_out_ok(&out) ? codec_out_slice(&out) : SLICE_EMPTY;
+    mqtt_put_stage_prefix(mqtt_of(c)->session, out);
+    codec_out_put(out, slice_str(last));
+    return codec_out_slice(out);
 }
 
 static bool is_same_publish(const struct mqtt_message *m, const struct mqtt_js_message *staged)
@@ -336,7 +333,7 @@ static void ack_without_write(struct client *c, const struct codec_mqtt_publish 
 static void stage(struct client *c, const struct codec_mqtt_publish *p, slice said, slice subject,
                   slice lines, slice reply)
 {
-    char *to;
+    SCOPED_OUT to = MUST_OUT;
     if (!may_stage(c, p, subject, lines, reply)) {
         ack_without_write(c, p, MQTT_NOT_AUTHORIZED);
         return;
@@ -349,7 +346,7 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
     if (!mqtt_of(c)->account->stages)
         mqtt_of(c)->account->stages = true;
     slice where = stage_subject(c, p->packet_id, &to);
-    struct mqtt_ack *a = where.len == 0 ? NULL : add_ack(c, CODEC_MQTT_PUBREC, p->packet_id);
+    struct mqtt_ack *a = add_ack(c, CODEC_MQTT_PUBREC, p->packet_id);
     SCOPED_OUT hdr = {.grow = array_grow_out};
     char flags[32];
     snprintf(flags, sizeof flags, "Nmqtt-Pub:2%x\r\n", (p->dup ? 8u : 0u) | 4u | (p->retain ? 1u : 0u));
@@ -361,13 +358,12 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
     mqtt_put_stage_domain(mqtt_of(c)->account, &hdr);
     codec_out_put(&hdr, lines);
     codec_out_put(&hdr, SLICE_LIT("\r\n"));
-    if (where.len == 0 || !codec_out_ok(&hdr)) {
+    if (!codec_out_ok(&hdr)) {
         mqtt_fail(c, "out of memory");
     } else if (a != NULL) {
         a->staging = mqtt_message_new(where, codec_out_slice(&hdr), p->payload, 2);
         write_staged(a);
     }
-    free(to);
 }
 
 static void complete_release(struct mqtt_ack *a)
@@ -426,7 +422,7 @@ slice mqtt_mark_subject(const struct mqtt_js_message *staged, struct codec_out *
     snprintf(suffix, sizeof suffix, "-%llu", (unsigned long long)staged->seq);
     codec_out_put(out, staged->subject);
     codec_out_put(out, slice_str(suffix));
-    return codec_out_ok(out) ? codec_out_slice(out) : SLICE_EMPTY;
+    return codec_out_slice(out);
 }
 
 /* Publishes a staged message after its PUBREL. */
@@ -514,13 +510,12 @@ static void on_copy_requested(void *ctx, const struct mqtt_reply *r)
 static bool request_mapped_copy(struct mqtt_ack *a, slice id)
 {
     const struct mqtt_js_message *staged = &a->loaded->message;
-    struct codec_out subject = {.grow = array_grow_out}, hdr = {.grow = array_grow_out};
+    SCOPED_OUT hdr = {.grow = array_grow_out};
     slice topic, flags;
     if (!codec_headers_get_unchecked(staged->hdrs, SLICE_LIT("Nmqtt-Subject"), &topic) || topic.len == 0 ||
         !codec_headers_get_unchecked(staged->hdrs, SLICE_LIT("Nmqtt-Pub"), &flags))
         return false; /* release() refuses it. */
-    codec_out_put(&subject, SLICE_LIT(QUEUES_TOPICS));
-    codec_out_put(&subject, topic);
+    SCOPED_OUT subject = MUST_JOIN(SLICE_LIT(QUEUES_TOPICS), topic);
     codec_out_put(&hdr, SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:2\r\n"));
     if (flags.len >= 2 && (hex_digit(flags.ptr[1]) & 1) &&
         !mqtt_settings_now(a->session->account->host).no_v5)
@@ -533,14 +528,12 @@ static bool request_mapped_copy(struct mqtt_ack *a, slice id)
                                    .subject = codec_out_slice(&subject),
                                    .hdr = codec_out_slice(&hdr),
                                    .body = staged->data};
-    const bool sent = codec_out_ok(&subject) && codec_out_ok(&hdr) &&
+    const bool sent = codec_out_ok(&hdr) &&
                       mqtt_send_request(a->session->account, a->client->conn.loop, &q, on_copy_requested, a);
     if (sent)
         mqtt_ack_wait(a);
     else
         mqtt_ack_fail(a, &MQTT_NO_MEMORY);
-    free(subject.ptr);
-    free(hdr.ptr);
     return sent;
 }
 
@@ -567,7 +560,7 @@ static void on_mark_loaded(void *ctx, const struct mqtt_reply *r)
 static void on_loaded(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
-    SCOPED_OUT subject = {.grow = array_grow_out};
+    SCOPED_OUT subject = MUST_OUT;
     const bool may_have_mark = mqtt_parse_response(r, a->loaded) && a->loaded->has_message && !a->staged_here;
     if (!may_have_mark || !load_staged(a, mqtt_mark_subject(&a->loaded->message, &subject), on_mark_loaded))
         end_loading(a);
@@ -588,7 +581,7 @@ void mqtt_on_pubrel(struct client *c, uint16_t id)
         }
     }
     struct mqtt_ack *a = add_ack(c, CODEC_MQTT_PUBCOMP, id);
-    char *text;
+    SCOPED_OUT text = MUST_OUT;
     slice where = stage_subject(c, id, &text);
     a->staged_here = staged_here;
     a->loaded = must_malloc(sizeof *a->loaded);
@@ -598,7 +591,6 @@ void mqtt_on_pubrel(struct client *c, uint16_t id)
     else
         free(a->loaded);
     mqtt_ack_settle(a);
-    free(text);
 }
 
 /* ---- the packet ---- */
@@ -682,7 +674,7 @@ static void map_and_publish(struct client *c, const struct codec_mqtt_publish *p
     }
     if (!check_max_payload(c, p, said, subject))
         return;
-    SCOPED_OUT lines = {.grow = array_grow_out}, reply = {.grow = array_grow_out};
+    SCOPED_OUT lines = {.grow = array_grow_out}, reply = MUST_OUT;
     if (p->properties.len > 0)
         mqtt_properties_read(p->properties, mqtt_wall_ns(mqtt_of(c)->host) / 1000000, &lines, &reply);
     mqtt_stamp_publisher(client_account(c), c, subject, &lines);
@@ -695,7 +687,7 @@ static void map_and_publish(struct client *c, const struct codec_mqtt_publish *p
                                          .reply = codec_out_slice(&reply)};
     bool fits = properties_fit(c, &pub, said);
     struct mqtt_ack *a = fits && p->qos == 1 ? add_ack(c, CODEC_MQTT_PUBACK, p->packet_id) : NULL;
-    if (!codec_out_ok(&lines) || !codec_out_ok(&reply))
+    if (!codec_out_ok(&lines))
         mqtt_fail(c, "out of memory");
     else if (!mqtt_fits_link(mqtt_of(c)->host, subject, pub.reply))
         mqtt_fail_for(c, MQTT_BAD_TOPIC, MQTT_TOPIC_TOO_LONG);
@@ -718,15 +710,11 @@ static bool names_checked_reply(const struct client *c, slice properties)
 
 bool mqtt_awaits_peers(struct client *c, slice subject, slice properties)
 {
-    struct codec_out lines = {.grow = array_grow_out}, reply = {.grow = array_grow_out};
+    SCOPED_OUT lines = {.grow = array_grow_out}, reply = MUST_OUT;
     if (!names_checked_reply(c, properties))
         return false;
     mqtt_properties_read(properties, 0, &lines, &reply);
-    /* An allocation failure is waited out too. */
-    bool waits = !codec_out_ok(&reply) || client_awaits_peers(c, subject, codec_out_slice(&reply));
-    free(lines.ptr);
-    free(reply.ptr);
-    return waits;
+    return client_awaits_peers(c, subject, codec_out_slice(&reply));
 }
 
 bool mqtt_wait_for_peers(struct client *c, const struct codec_mqtt_publish *p)

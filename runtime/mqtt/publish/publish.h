@@ -77,7 +77,7 @@ void mqtt_on_pubrel(struct client *c, uint16_t id);
 /* Writes the Nats-Msg-Id under which this staged message is released, and returns it. */
 slice mqtt_release_id(const struct mqtt_account *a, const struct mqtt_js_message *staged,
                       char out[MQTT_RECORD_SUBJECT]);
-/* Appends and returns the subject of its mark (upkeep/releases.c). It is empty on allocation failure. */
+/* Appends and returns the subject of its mark (upkeep/releases.c). */
 slice mqtt_mark_subject(const struct mqtt_js_message *staged, struct codec_out *out);
 /* Discards the pending acknowledgements of a connection that is closing. */
 void mqtt_drop_acks(struct client *c);

@@ -101,7 +101,7 @@ bool mqtt_will_renew(struct client *c)
 static void publish_as(const struct mqtt_publisher *s, const struct mqtt_will *w)
 {
     char msg_id[MQTT_NAME] = "";
-    struct codec_out lines = {.grow = array_grow_out}, reply = {.grow = array_grow_out};
+    SCOPED_OUT lines = {.grow = array_grow_out}, reply = MUST_OUT;
     const struct mqtt_stamp client = {slice_str(s->session->hash), s->session->lifecycle.connected};
     if (w->retain && mqtt_sync_has_moved(s->account->sync, w->subject, client))
         return;
@@ -122,12 +122,10 @@ static void publish_as(const struct mqtt_publisher *s, const struct mqtt_will *w
                                        .msg_id = msg_id,
                                        .lines = codec_out_slice(&lines),
                                        .reply = codec_out_slice(&reply)};
-    if (codec_out_ok(&lines) && codec_out_ok(&reply))
+    if (codec_out_ok(&lines))
         mqtt_distribute(s, &p, NULL);
     else
         log_err(s->account->host->clients->log, "out of memory: an MQTT will is lost");
-    free(lines.ptr);
-    free(reply.ptr);
 }
 
 static void drop_will(struct mqtt_session *s)
@@ -190,9 +188,9 @@ void mqtt_will_settle(struct mqtt_session *s)
 
 bool mqtt_will_fits_link(const struct mqtt_host *h, const struct mqtt_will *w)
 {
-    SCOPED_OUT lines = {.grow = array_grow_out}, reply = {.grow = array_grow_out};
+    SCOPED_OUT lines = {.grow = array_grow_out}, reply = MUST_OUT;
     mqtt_properties_read(w->properties, 0, &lines, &reply);
-    return codec_out_ok(&reply) && mqtt_fits_link(h, w->subject, codec_out_slice(&reply));
+    return mqtt_fits_link(h, w->subject, codec_out_slice(&reply));
 }
 
 bool mqtt_will_survives_shutdown(struct mqtt_host *h, const struct mqtt_will *w)
@@ -202,9 +200,9 @@ bool mqtt_will_survives_shutdown(struct mqtt_host *h, const struct mqtt_will *w)
 
 static bool may_use_targets(struct client *c, const struct mqtt_will *w)
 {
-    SCOPED_OUT lines = {.grow = array_grow_out}, reply = {.grow = array_grow_out};
+    SCOPED_OUT lines = {.grow = array_grow_out}, reply = MUST_OUT;
     mqtt_properties_read(w->properties, 0, &lines, &reply);
-    return codec_out_ok(&lines) && codec_out_ok(&reply) &&
+    return codec_out_ok(&lines) &&
            mqtt_may_use_targets(c, &(struct mqtt_publication){.subject = w->subject,
                                                               .payload = w->payload,
                                                               .lines = codec_out_slice(&lines),

@@ -189,13 +189,8 @@ struct nodes {
 static void remove_if(struct mqtt_retained *r, bool (*unwanted)(const void *ctx, const struct mqtt_node *n),
                       const void *ctx, struct mqtt_matches *removed)
 {
-    struct nodes found = {.items = calloc(r->count + 1, sizeof(struct mqtt_node *))};
-    *removed = (struct mqtt_matches){.items = calloc(r->count + 1, sizeof(struct mqtt_message *))};
-    if (found.items == NULL || removed->items == NULL) {
-        r->suspect = true;
-        free(found.items);
-        return;
-    }
+    struct nodes found = {.items = must_calloc(r->count + 1, sizeof(struct mqtt_node *))};
+    *removed = (struct mqtt_matches){.items = must_calloc(r->count + 1, sizeof(struct mqtt_message *))};
     for (struct mqtt_node *n = r->root; (n = mqtt_tree_next(n)) != NULL;) {
         if (n->message != NULL && n->storing == 0 && unwanted(ctx, n))
             found.items[found.count++] = n;
@@ -355,11 +350,8 @@ static void remove_forbidden(struct mqtt_account *a, struct net_loop *l)
     remove_if(a->retained, lost_permission, a, &removed);
     pthread_mutex_unlock(&a->retained->lock);
     for (size_t i = 0; i < removed.count; i++) {
-        SCOPED_OUT to = {.grow = array_grow_out};
-        codec_out_put(&to, SLICE_LIT(MQTT_RETAINED_PREFIX));
-        codec_out_put(&to, removed.items[i]->subject);
-        if (codec_out_ok(&to))
-            mqtt_publish_internal(a, l, codec_out_slice(&to), slice_make(hdr, (size_t)n), SLICE_EMPTY);
+        SCOPED_OUT to = MUST_JOIN(SLICE_LIT(MQTT_RETAINED_PREFIX), removed.items[i]->subject);
+        mqtt_publish_internal(a, l, codec_out_slice(&to), slice_make(hdr, (size_t)n), SLICE_EMPTY);
     }
     mqtt_matches_free(&removed);
 }

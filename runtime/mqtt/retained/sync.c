@@ -3,6 +3,7 @@
  * its hub. */
 #include "mqtt/retained/sync_private.h"
 
+#include "base/array.h"
 #include "base/must.h"
 #include "mqtt/delivery/bridge.h"
 
@@ -296,14 +297,12 @@ bool mqtt_sync_has_served(const struct mqtt_sync *y, slice domain)
 
 /* ---- wants ---- */
 
-/* Returns the want's serial, or 0 on allocation failure. The lock is held. */
+/* Returns the want's serial, or 0 for an invalid filter. The lock is held. */
 static uint64_t add_or_renew_want(struct mqtt_sync *y, struct net_loop *l, slice filter)
 {
-    SCOPED_BUF subject = {0};
-    buf_slice(&subject, SLICE_LIT(MQTT_RETAINED_PREFIX));
-    buf_slice(&subject, y->wants.count < WANTS_MAX ? filter : SLICE_LIT(">"));
-    struct mqtt_want *w =
-        subject.failed ? NULL : mqtt_want(&y->wants, y->account->account, &l->reader, buf_view(&subject));
+    SCOPED_OUT subject =
+        MUST_JOIN(SLICE_LIT(MQTT_RETAINED_PREFIX), y->wants.count < WANTS_MAX ? filter : SLICE_LIT(">"));
+    struct mqtt_want *w = mqtt_want(&y->wants, y->account->account, &l->reader, codec_out_slice(&subject));
     if (w == NULL)
         return 0;
     w->used_at = l->now;
@@ -329,10 +328,8 @@ uint64_t mqtt_sync_want(struct mqtt_sync *y, struct net_loop *l, slice filter)
  * for filters. A later renewal creates any want that is missing. The lock is held. */
 static void want_own(struct mqtt_sync *y, struct net_loop *l, slice topic)
 {
-    SCOPED_BUF subject = {0};
-    buf_slice(&subject, SLICE_LIT(MQTT_RETAINED_PREFIX));
-    buf_slice(&subject, topic);
-    struct mqtt_want *w = subject.failed ? NULL : table_get(&y->wants, buf_view(&subject));
+    SCOPED_OUT subject = MUST_JOIN(SLICE_LIT(MQTT_RETAINED_PREFIX), topic);
+    struct mqtt_want *w = table_get(&y->wants, codec_out_slice(&subject));
     if (w != NULL)
         w->used_at = l->now;
     else if (y->wants.count >= OWN_WANTS_MAX || add_or_renew_want(y, l, topic) == 0)

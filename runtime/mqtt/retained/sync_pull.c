@@ -1,6 +1,7 @@
 /* Pulls a peer's retained messages, and stores those that are newer: sync_private.h. */
 #include "mqtt/retained/sync_private.h"
 
+#include "base/array.h"
 #include "base/must.h"
 
 #include <midge/headers.h>
@@ -99,15 +100,13 @@ static struct mqtt_message *find_successor(const struct import *i)
  * they may also have received the publisher's original. */
 static bool write_for_sessions(struct import *i, const struct mqtt_message *m, mqtt_reply_fn *done)
 {
-    SCOPED_BUF subject = {0}, hdr = {0};
-    buf_slice(&subject, SLICE_LIT(QUEUES_TOPICS));
-    buf_slice(&subject, slice_from(i->message->subject, PREFIX));
+    SCOPED_OUT subject = MUST_JOIN(SLICE_LIT(QUEUES_TOPICS), slice_from(i->message->subject, PREFIX));
+    SCOPED_BUF hdr = {0};
     buf_slice(&hdr, SLICE_LIT(MQTT_SYNCED_HEAD "Nmqtt-Pub:1\r\n" MQTT_RETAIN_LINE));
     sync_put_lines(m->hdr, mqtt_stamp_of(m->hdr), &hdr);
     const struct mqtt_request q = {
-        .kind = "MS", .subject = buf_view(&subject), .hdr = buf_view(&hdr), .body = m->payload};
-    return !subject.failed && !hdr.failed &&
-           mqtt_send_request(i->peer->sync->account, i->peer->sync->loop, &q, done, i);
+        .kind = "MS", .subject = codec_out_slice(&subject), .hdr = buf_view(&hdr), .body = m->payload};
+    return !hdr.failed && mqtt_send_request(i->peer->sync->account, i->peer->sync->loop, &q, done, i);
 }
 
 static void on_successor_queued(void *ctx, const struct mqtt_reply *r)
@@ -291,22 +290,19 @@ static bool must_replace(const struct mqtt_message *m, const struct mqtt_message
  * write or one of a client may change the topic. */
 static bool defend(struct mqtt_sync *y, const struct mqtt_message *m)
 {
-    SCOPED_BUF subject = {0};
+    SCOPED_OUT subject = MUST_JOIN(SLICE_LIT(MQTT_RETAINED_PREFIX), m->subject);
     struct mqtt_message *old = NULL;
-    buf_slice(&subject, SLICE_LIT(MQTT_RETAINED_PREFIX));
-    buf_slice(&subject, m->subject);
-    bool failed = subject.failed;
-    bool is_beaten = !failed && find_mapped(y, buf_view(&subject), &old) && old != NULL &&
+    bool is_beaten = find_mapped(y, codec_out_slice(&subject), &old) && old != NULL &&
                      slice_eq(old->subject, m->subject) && must_replace(m, old);
     if (is_beaten && old->seq != 0 && !m->partial) {
         bool is_will = mqtt_sync_is_late_will(old, m);
         if (!is_will)
             warn_of_conflict(y, m->subject, CLOCKS_DECIDE);
-        import(&y->self, mqtt_message_new(buf_view(&subject), m->hdr, m->payload, 0),
+        import(&y->self, mqtt_message_new(codec_out_slice(&subject), m->hdr, m->payload, 0),
                is_will ? time_after(old, m->time) : m->time, old);
     }
     mqtt_message_drop(old);
-    return failed || is_beaten;
+    return is_beaten;
 }
 
 static void recheck_defended_value(void *ctx, const struct mqtt_reply *)

@@ -3,19 +3,19 @@
 
 #include <stdlib.h>
 
-/* Returns an empty slice on allocation failure. */
 static slice subject_of(const struct mqtt_session *s, const char *name, struct codec_out *out)
 {
     mqtt_put_stage_prefix(s, out);
     codec_out_put(out, slice_str(name));
-    return codec_out_ok(out) ? codec_out_slice(out) : SLICE_EMPTY;
+    return codec_out_slice(out);
 }
 
 void mqtt_aside_write(struct mqtt_session *s, const char *name, slice body, mqtt_session_reply_fn *fn,
                       void *ctx)
 {
     char room[MQTT_NAME];
-    struct codec_out subject = {.grow = array_grow_out}, hdr = codec_out_on(room, sizeof room);
+    SCOPED_OUT subject = MUST_OUT;
+    struct codec_out hdr = codec_out_on(room, sizeof room);
     codec_out_put(&hdr, SLICE_LIT("NATS/1.0\r\n"));
     mqtt_put_stage_domain(s->account, &hdr);
     codec_out_put(&hdr, SLICE_LIT("\r\n"));
@@ -23,22 +23,18 @@ void mqtt_aside_write(struct mqtt_session *s, const char *name, slice body, mqtt
         .kind = "MS", .subject = subject_of(s, name, &subject), .hdr = codec_out_slice(&hdr), .body = body};
     s->has_staged = true;
     mqtt_session_request(s, &q, fn, ctx);
-    free(subject.ptr);
 }
 
 /* Sends an API request whose body has the side message's subject under `key`. */
 static void request_by_subject(struct mqtt_session *s, struct mqtt_request q, const char *key,
                                const char *name, mqtt_session_reply_fn *fn, void *ctx)
 {
-    SCOPED_OUT subject = {.grow = array_grow_out}, body = {.grow = array_grow_out};
+    SCOPED_OUT subject = MUST_OUT, body = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&body);
     codec_json_object(&w);
     codec_json_put_string(&w, key, subject_of(s, name, &subject));
     codec_json_object_end(&w);
-    if (codec_out_ok(&subject) && codec_out_ok(&body))
-        q.body = codec_out_slice(&body);
-    else
-        q.subject = SLICE_EMPTY; /* Such a request fails. */
+    q.body = codec_out_slice(&body);
     mqtt_session_request(s, &q, fn, ctx);
 }
 

@@ -16,14 +16,10 @@ static const char *stream_of(const struct mqtt_feed *f)
 
 static void put_filter_subject(const struct mqtt_feed *f, struct codec_json_writer *w)
 {
-    SCOPED_OUT subject = {.grow = array_grow_out};
     bool pubrel = f->kind == MQTT_FEED_PUBREL;
-    codec_out_put(&subject, pubrel ? SLICE_LIT("$MQTT.out.pubrel.") : SLICE_LIT("$MQTT.msgs."));
-    codec_out_put(&subject, pubrel ? slice_str(f->session->hash) : mqtt_feed_subject(f));
-    /* An empty filter would select every message, so after an allocation failure an invalid filter is
-     * written, which JetStream refuses. */
-    codec_json_put_string(w, "filter_subject",
-                          codec_out_ok(&subject) ? codec_out_slice(&subject) : SLICE_LIT("."));
+    SCOPED_OUT subject = pubrel ? MUST_JOIN(SLICE_LIT("$MQTT.out.pubrel."), slice_str(f->session->hash))
+                                : MUST_JOIN(SLICE_LIT("$MQTT.msgs."), mqtt_feed_subject(f));
+    codec_json_put_string(w, "filter_subject", codec_out_slice(&subject));
 }
 
 void mqtt_feed_write_config(const struct mqtt_feed *f, bool brief, struct codec_json_writer *w)
@@ -189,7 +185,7 @@ static void on_created(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
 
 static void create(struct mqtt_feed *f)
 {
-    SCOPED_OUT body = {.grow = array_grow_out};
+    SCOPED_OUT body = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&body);
     codec_json_object(&w);
     codec_json_put_string(&w, "stream_name", slice_str(stream_of(f)));
@@ -197,8 +193,7 @@ static void create(struct mqtt_feed *f)
     mqtt_feed_write_config(f, false, &w);
     codec_json_put_string(&w, "action", SLICE_EMPTY);
     codec_json_object_end(&w);
-    send_consumer_request(f, "CC", "DURABLE.CREATE",
-                          codec_out_ok(&body) ? codec_out_slice(&body) : SLICE_EMPTY, on_created);
+    send_consumer_request(f, "CC", "DURABLE.CREATE", codec_out_slice(&body), on_created);
 }
 
 static void on_rewound(struct mqtt_session *, void *ctx, struct mqtt_js_response *answer)

@@ -16,7 +16,7 @@ slice mqtt_parent_id(slice key, struct codec_out *out)
 {
     codec_out_put(out, mqtt_parent_of(key));
     codec_out_put(out, SLICE_LIT(" fwc"));
-    return codec_out_ok(out) ? codec_out_slice(out) : SLICE_EMPTY;
+    return codec_out_slice(out);
 }
 
 static void unsubscribe(struct client *c, slice sid)
@@ -28,27 +28,24 @@ static void unsubscribe(struct client *c, slice sid)
 
 void mqtt_unlisten(struct client *c, slice key)
 {
-    struct codec_out sid = {.grow = array_grow_out};
+    SCOPED_OUT sid = MUST_OUT;
     if (c->conn.closing)
         return;
     unsubscribe(c, key);
-    if (mqtt_parent_of(key).len > 0 && mqtt_parent_id(key, &sid).len > 0)
-        unsubscribe(c, codec_out_slice(&sid));
-    free(sid.ptr);
+    if (mqtt_parent_of(key).len > 0)
+        unsubscribe(c, mqtt_parent_id(key, &sid));
 }
 
 /* A user who may subscribe to "home.>" but not to "home" gets the filter "home/#" without its parent. */
 static bool listen_to_parent(struct client *c, slice key, uint8_t flags, uint32_t options)
 {
-    struct codec_out sid = {.grow = array_grow_out};
+    SCOPED_OUT sid = MUST_OUT;
     slice subject = key, group = mqtt_take_group(&subject), parent = mqtt_parent_of(subject);
     if (parent.len == 0 || !client_may_subscribe_part(c, parent, group))
         return true;
-    bool ok = mqtt_parent_id(key, &sid).len > 0 && (sid_map_find(&c->subs, codec_out_slice(&sid)) != NULL ||
-                                                    client_add_sub(c, parent, group, codec_out_slice(&sid),
-                                                                   DELIVERY_MQTT, flags, options) != NULL);
-    free(sid.ptr);
-    return ok;
+    const slice id = mqtt_parent_id(key, &sid);
+    return sid_map_find(&c->subs, id) != NULL ||
+           client_add_sub(c, parent, group, id, DELIVERY_MQTT, flags, options) != NULL;
 }
 
 bool mqtt_listen(struct client *c, slice key, bool stored, uint32_t options)

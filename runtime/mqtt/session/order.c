@@ -7,7 +7,9 @@
  * publisher's part. */
 #include "mqtt/session/queue_private.h"
 
+#include "base/array.h"
 #include "base/list.h"
+#include "base/must.h"
 #include "codec/bytes.h"
 #include "mqtt/retained/retained.h"
 #include <stdlib.h>
@@ -89,10 +91,10 @@ static int compare_subject(const void *subject, const void *item)
 void mqtt_order_omit_held(const struct mqtt_session *s, const struct mqtt_filter *f,
                           struct mqtt_matches *found)
 {
-    bool *omits = s->order.first != NULL && found->count > 0 ? calloc(found->count, sizeof *omits) : NULL;
+    if (s->order.first == NULL || found->count == 0)
+        return;
+    bool *omits = must_calloc(found->count, sizeof *omits);
     size_t kept = 0;
-    if (omits == NULL)
-        return; /* After an allocation failure the last value is still the right one. */
     for (const struct mqtt_live *m = s->order.first; m != NULL; m = m->next) {
         struct mqtt_message **same = bsearch(&m->out.subject, found->items, found->count,
                                              sizeof(struct mqtt_message *), compare_subject);
@@ -114,17 +116,13 @@ void mqtt_order_omit_held(const struct mqtt_session *s, const struct mqtt_filter
 static struct mqtt_filter *filter_of_fetched(const struct mqtt_session *s, const struct mqtt_live *m)
 {
     const slice parent = SLICE_LIT(" fwc");
-    struct byte_buf key = {0};
     if (m->fetched_for.len == 0 || s->closed)
         return NULL;
     bool is_parent = m->fetched_for.len > parent.len &&
                      slice_eq(slice_from(m->fetched_for, m->fetched_for.len - parent.len), parent);
-    buf_bytes(&key, slice_ptr(m->fetched_for), m->fetched_for.len - (is_parent ? parent.len : 0));
-    if (is_parent)
-        buf_slice(&key, SLICE_LIT(".>"));
-    struct mqtt_filter *f = key.failed ? NULL : table_get(&s->filters, buf_view(&key));
-    buf_free(&key);
-    return f;
+    SCOPED_OUT key = MUST_JOIN(slice_first(m->fetched_for, m->fetched_for.len - (is_parent ? parent.len : 0)),
+                               slice_str(is_parent ? ".>" : ""));
+    return table_get(&s->filters, codec_out_slice(&key));
 }
 
 /* Appends a posted live message to the session's held messages, and sends those that need not wait any

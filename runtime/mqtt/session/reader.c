@@ -236,16 +236,15 @@ static bool concerns_restricted_filter(const void *session, slice pattern)
 }
 
 /* Returns a copy of the rules, or of the wanted ones if they are long. Returns NULL if those are too many for
- * a queue, and on allocation failure. */
+ * a queue. */
 static char *copy_rules(slice rules, bool (*is_wanted)(const void *ctx, slice pattern), const void *ctx)
 {
-    SCOPED_OUT few = {.grow = array_grow_out};
+    SCOPED_OUT few = MUST_OUT;
     if (rules.len > QUEUE_SHORT_RULES_MAX) {
         read_rules_select(rules, is_wanted, ctx, &few);
-        rules = codec_out_ok(&few) && few.len <= QUEUE_RULES_MAX ? codec_out_slice(&few) : SLICE_EMPTY;
+        rules = few.len <= QUEUE_RULES_MAX ? codec_out_slice(&few) : SLICE_EMPTY;
     }
-    char *copy = rules.len > 0 ? strndup((const char *)rules.ptr, rules.len) : NULL;
-    return copy;
+    return rules.len > 0 ? must_text(rules.ptr, rules.len) : NULL;
 }
 
 bool mqtt_reader_note_access(struct mqtt_session *s)
@@ -263,7 +262,7 @@ bool mqtt_reader_note_access(struct mqtt_session *s)
             f->access |= (uint8_t)(is_restricted(s, f, part) ? MQTT_ACCESS_RESTRICTED << part : 0);
         all |= f->access;
     }
-    if (is_connected) { /* After an allocation failure the queue holds all that matches. */
+    if (is_connected) {
         free(s->rules);
         s->rules =
             all > MQTT_ACCESS_FORBIDDEN ? copy_rules(rules_of(s), concerns_restricted_filter, s) : NULL;

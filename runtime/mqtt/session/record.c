@@ -20,6 +20,7 @@
  * that is a leftover | | will | until it is published or withdrawn (will.c); release 0.3.0 ignores it without
  * `due` | */
 #include "account/read_rules.h"
+#include "base/must.h"
 #include "client/login_record.h"
 #include "mqtt/session/queue_private.h"
 
@@ -112,11 +113,10 @@ static void write_filters(struct mqtt_session *s, struct codec_json_writer *w)
 }
 
 /* A group's consumer is left out: the Go server would delete it with the session. */
-static bool write_consumers(struct mqtt_session *s, struct codec_json_writer *w)
+static void write_consumers(struct mqtt_session *s, struct codec_json_writer *w)
 {
     struct members cons = {.w = w, .name = "cons"};
-    SCOPED_OUT id = {.grow = array_grow_out};
-    bool ok = true;
+    SCOPED_OUT id = MUST_OUT;
     MQTT_EACH_FILTER(s, f)
     {
         for (size_t i = 0; i < 2 && f->group.len == 0; i++) {
@@ -124,7 +124,6 @@ static bool write_consumers(struct mqtt_session *s, struct codec_json_writer *w)
                 continue;
             id.len = 0;
             slice key = i == 0 ? f->link.key : mqtt_parent_id(f->link.key, &id);
-            ok = ok && key.len > 0;
             put_key(&cons, key);
             mqtt_feed_write_config(f->feeds[i], s->feed_count > FULL_CONFIGS_MAX, w);
         }
@@ -142,7 +141,6 @@ static bool write_consumers(struct mqtt_session *s, struct codec_json_writer *w)
         codec_json_key(w, SLICE_LIT("pubrel"));
         mqtt_feed_write_config(s->pubrel, false, w);
     }
-    return ok;
 }
 
 static void write_packets_in_flight(const struct mqtt_entries *list, struct codec_json_writer *w)
@@ -334,11 +332,11 @@ bool mqtt_record_write(struct mqtt_session *s, struct codec_out *out)
     write_will(s, &w);
     write_interrupted(s, &w);
     write_filters(s, &w);
-    bool ok = write_consumers(s, &w);
+    write_consumers(s, &w);
     if (delivers && !s->lifecycle.clean && (complete || s->queue.by_id.count > 0))
         write_delivery(s, &w);
     codec_json_object_end(&w);
-    return ok && codec_out_ok(out);
+    return codec_out_ok(out);
 }
 
 /* ---- reading ---- */
@@ -493,7 +491,7 @@ static bool read_consumer(struct record *r, slice json, enum mqtt_feed_kind kind
     memcpy(c.consumer.deliver, c.deliver.ptr, c.deliver.len);
     struct mqtt_feed *f = mqtt_feed_new(r->session, kind, filter, &c.consumer);
     if (r->session->feed_count <= FULL_CONFIGS_MAX)
-        f->config = strndup((const char *)json.ptr, json.len);
+        f->config = must_text(json.ptr, json.len);
     return true;
 }
 
@@ -604,24 +602,22 @@ static bool read_resume_points(const struct record *r, const struct codec_json_a
         const struct rest *rest = (const struct rest *)list->items + i;
         struct mqtt_filter *f = rest->filter < r->filter_count ? r->filters[rest->filter] : NULL;
         char **text = f == NULL ? NULL : are_retained ? &f->retained_from : &f->inherited;
-        if (text == NULL || *text != NULL ||
-            (*text = strndup((const char *)slice_ptr(rest->from), rest->from.len)) == NULL)
+        if (text == NULL || *text != NULL)
             return false;
+        *text = must_text(rest->from.ptr, rest->from.len);
         *(are_retained ? &f->retained_seq : &f->own_from) = rest->seq;
     }
     return true;
 }
 
-static bool read_access(const struct record *r)
+static void read_access(const struct record *r)
 {
     const struct delivery_state *d = &r->delivery;
     for (size_t i = 0; i < d->access.count && i < r->filter_count; i++)
         r->filters[i]->access = d->access.items[i] & MQTT_ACCESS_ALL;
     r->session->rule_parts = (struct mqtt_rule_parts){.digest = d->rules_digest, .count = d->rules_parts};
-    if (d->rules.len == 0 || d->rules.len > QUEUE_RULES_MAX || !read_rules_are_valid(d->rules))
-        return true;
-    r->session->rules = strndup((const char *)d->rules.ptr, d->rules.len);
-    return r->session->rules != NULL;
+    if (d->rules.len > 0 && d->rules.len <= QUEUE_RULES_MAX && read_rules_are_valid(d->rules))
+        r->session->rules = must_text(d->rules.ptr, d->rules.len);
 }
 
 static bool read_delivery(struct record *r)
@@ -642,8 +638,8 @@ static bool read_delivery(struct record *r)
         if (!read_packet_in_flight(r, i, &topics))
             return false;
     }
-    return read_access(r) && read_resume_points(r, &d->retained, true) &&
-           read_resume_points(r, &d->inherited, false);
+    read_access(r);
+    return read_resume_points(r, &d->retained, true) && read_resume_points(r, &d->inherited, false);
 }
 
 static bool read_will(const struct record *r)
@@ -725,8 +721,8 @@ char *mqtt_record_lifecycle(struct mqtt_js_response *answer, struct mqtt_lifecyc
     if (!mqtt_response_has(answer, answer->has_message))
         return NULL;
     bool parsed = parse(answer->message.data, &r) && r.id.len > 0;
-    char *id = parsed ? strndup((const char *)r.id.ptr, r.id.len) : NULL;
-    if (id == NULL && (parsed || r.memory == NULL)) {
+    char *id = parsed ? must_text(r.id.ptr, r.id.len) : NULL;
+    if (r.memory == NULL) {
         answer->has_error = true;
         answer->outcome = MQTT_REFUSED;
         answer->error = MQTT_NO_MEMORY.error;

@@ -147,8 +147,7 @@ static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response
         s->abandoned = true;
     } else if (text.len <= QUEUE_RULES_MAX && digest_of(text) == s->rule_parts.digest &&
                read_rules_are_valid(text)) {
-        s->rules = strndup((const char *)slice_ptr(text), text.len);
-        s->abandoned |= s->rules == NULL;
+        s->rules = must_text(text.ptr, text.len);
     } else {
         s->rule_parts = (struct mqtt_rule_parts){.count = 0}; /* The next login stores them again. */
     }

@@ -369,18 +369,15 @@ static void on_removed(struct mqtt_session *s, void *, struct mqtt_js_response *
  * with PUBREL. */
 static void purge_staged(struct mqtt_session *s)
 {
-    SCOPED_OUT filter = {.grow = array_grow_out}, body = {.grow = array_grow_out};
+    SCOPED_OUT filter = MUST_OUT, body = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&body);
-    struct mqtt_request q = {.kind = "SG"};
+    struct mqtt_request q = {.kind = "SG", .subject = SLICE_LIT("$JS.API.STREAM.PURGE.$MQTT_qos2in")};
     mqtt_put_stage_prefix(s, &filter);
     codec_out_byte(&filter, '*');
     codec_json_object(&w);
-    codec_json_put_string(&w, "filter", codec_out_ok(&filter) ? codec_out_slice(&filter) : SLICE_EMPTY);
+    codec_json_put_string(&w, "filter", codec_out_slice(&filter));
     codec_json_object_end(&w);
-    if (codec_out_ok(&filter) && codec_out_ok(&body)) {
-        q.subject = SLICE_LIT("$JS.API.STREAM.PURGE.$MQTT_qos2in");
-        q.body = codec_out_slice(&body);
-    }
+    q.body = codec_out_slice(&body);
     mqtt_session_request(s, &q, on_removed, NULL);
 }
 

@@ -214,8 +214,7 @@ void mqtt_filter_adjust_feeds(struct mqtt_session *s, struct mqtt_filter *f);
 bool mqtt_listen(struct client *c, slice key, bool stored, uint32_t options);
 /* Removes the subscriptions that mqtt_listen made for the filter, if there are any. */
 void mqtt_unlisten(struct client *c, slice key);
-/* Appends and returns "<parent> fwc", which names the parent of a filter in sids and in the record. Empty on
- * allocation failure. */
+/* Appends and returns "<parent> fwc", which names the parent of a filter in sids and in the record. */
 slice mqtt_parent_id(slice key, struct codec_out *out);
 /* Suspends or resumes the filter's feeds, as the connection's permissions say. */
 void mqtt_filter_authorize(struct mqtt_session *s, struct mqtt_filter *f);

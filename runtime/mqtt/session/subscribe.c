@@ -137,11 +137,7 @@ void mqtt_batch_free(struct mqtt_session *s)
 static void send_reason_codes(struct client *c, const struct packet *b, enum codec_mqtt_type type)
 {
     size_t room = b->count + CODEC_MQTT_HEAD_MAX + 3;
-    uint8_t *codes = malloc(b->count + room);
-    if (codes == NULL) {
-        mqtt_fail(c, "out of memory");
-        return;
-    }
+    uint8_t *codes = must_malloc(b->count + room);
     for (size_t i = 0; i < b->count; i++)
         codes[i] = b->items[i].code > 2 && !mqtt_is_v5(c) ? MQTT_UNSPECIFIED : b->items[i].code;
     size_t count = mqtt_is_v5(c) || type == CODEC_MQTT_SUBACK ? b->count : 0;

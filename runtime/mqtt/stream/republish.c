@@ -130,8 +130,8 @@ static bool load(struct stream *s)
     struct store_state st;
     store_state(s->store, &st);
     const uint64_t first = from > st.first ? from : st.first;
-    if (from != 0 && first <= last && !seqset_insert_range(&c->unconfirmed, first, last))
-        return false;
+    if (from != 0)
+        seqset_insert_range(&c->unconfirmed, first, last);
     c->is_loaded = true;
     c->losses = s->losses;
     c->from = from;

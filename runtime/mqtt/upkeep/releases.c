@@ -85,7 +85,7 @@ static bool write_mark(struct sweep *s, bool lacks_copy)
 {
     const struct mqtt_js_message *staged = &s->current.message;
     char id[MQTT_RECORD_SUBJECT], hdr[MQTT_NAME] = "", line[sizeof "Nmqtt-Domain:\r\n" + MQTT_HASH] = "";
-    SCOPED_OUT subject = {.grow = array_grow_out};
+    SCOPED_OUT subject = MUST_OUT;
     slice domain;
     static_assert(sizeof hdr > sizeof line + sizeof "NATS/1.0\r\n" MQTT_UNCOPIED ":1\r\n\r\n");
     if (codec_headers_get_unchecked(staged->hdrs, SLICE_LIT("Nmqtt-Domain"), &domain) &&

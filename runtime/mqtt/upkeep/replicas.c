@@ -1,6 +1,8 @@
 /* Adds the third replica to the streams that were created while their cluster had only two servers. */
 #include "mqtt/upkeep/upkeep.h"
 
+#include "base/must.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -105,12 +107,11 @@ static void on_info(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_account *a = ctx;
     slice config = config_to_raise(a->host, r->failed == NULL ? r->data : SLICE_EMPTY);
-    uint8_t *raised = config.len == 0 ? NULL : malloc(config.len);
-    if (raised == NULL) {
-        on_updated(a, config.len == 0 ? r : &(struct mqtt_reply){.failed = "out of memory"});
+    if (config.len == 0) {
+        on_updated(a, r);
         return;
     }
-    memcpy(raised, config.ptr, config.len);
+    char *raised = must_text(config.ptr, config.len);
     raised[(size_t)(find(config, TWO_REPLICAS) - config.ptr) + strlen(TWO_REPLICAS) - 2] = '3';
     log_inf(a->host->clients->log, "Adding a third replica to MQTT stream '%.*s > %s'",
             LOG_SLICE(a->account->name), mqtt_stream_name(a->raising.stream));

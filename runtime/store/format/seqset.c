@@ -119,12 +119,10 @@ static uint64_t word_mask(size_t w, uint64_t lo, uint64_t hi)
     return up & ~((1ULL << a) - 1);
 }
 
-bool seqset_insert_range(struct seqset *s, uint64_t first, uint64_t last)
+void seqset_insert_range(struct seqset *s, uint64_t first, uint64_t last)
 {
     while (first <= last) {
         struct seqset_node *n = find_or_make(s, first);
-        if (n == NULL)
-            return false;
         uint64_t node_last = n->base + (NODE_BITS - 1);
         uint64_t stop = last < node_last ? last : node_last;
         for (size_t w = 0; w < NODE_WORDS; w++) {
@@ -136,7 +134,6 @@ bool seqset_insert_range(struct seqset *s, uint64_t first, uint64_t last)
             break;
         first = stop + 1;
     }
-    return true;
 }
 
 bool seqset_remove(struct seqset *s, uint64_t seq)
@@ -278,7 +275,7 @@ bool seqset_next_run(const struct seqset *s, uint64_t from, uint64_t *first, uin
     return false;
 }
 
-bool seqset_union_part(struct seqset *s, const struct seqset *from, uint64_t first, uint64_t last,
+void seqset_union_part(struct seqset *s, const struct seqset *from, uint64_t first, uint64_t last,
                        const struct seqset *mask)
 {
     for (size_t i = lower_bound(from, base_of(first)); i < from->node_count && from->nodes[i]->base <= last;
@@ -291,18 +288,17 @@ bool seqset_union_part(struct seqset *s, const struct seqset *from, uint64_t fir
             uint64_t bits = source->words[w] & allowed->words[w] & word_mask(w, lo, hi);
             if (bits == 0)
                 continue;
-            if (n == NULL && (n = find_or_make(s, source->base)) == NULL)
-                return false;
+            if (n == NULL)
+                n = find_or_make(s, source->base);
             s->count += (uint64_t)__builtin_popcountll(bits & ~n->words[w]);
             n->words[w] |= bits;
         }
     }
-    return true;
 }
 
-bool seqset_union(struct seqset *s, const struct seqset *from)
+void seqset_union(struct seqset *s, const struct seqset *from)
 {
-    return seqset_union_part(s, from, 0, UINT64_MAX, NULL);
+    seqset_union_part(s, from, 0, UINT64_MAX, NULL);
 }
 
 static unsigned tree_height(size_t nodes)
@@ -351,8 +347,6 @@ static bool decode_node(struct seqset *s, struct byte_reader *r, size_t words)
         if (word == 0)
             continue;
         struct seqset_node *n = find_or_make(s, base + w * 64);
-        if (n == NULL)
-            return false;
         uint64_t *into = &n->words[(base + w * 64 - n->base) / 64];
         s->count += (uint64_t)__builtin_popcountll(word & ~*into);
         *into |= word;

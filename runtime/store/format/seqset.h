@@ -20,9 +20,9 @@ struct seqset {
 void seqset_free(struct seqset *);  /* leaves an empty set */
 void seqset_clear(struct seqset *); /* the same */
 
-/* Inserting what is there is fine. */
+/* Inserting what is there is fine. A range is empty if first > last. */
 void seqset_insert(struct seqset *, uint64_t seq);
-bool seqset_insert_range(struct seqset *, uint64_t first, uint64_t last);
+void seqset_insert_range(struct seqset *, uint64_t first, uint64_t last);
 /* true when it was there. */
 bool seqset_remove(struct seqset *, uint64_t seq);
 void seqset_remove_below(struct seqset *, uint64_t seq);
@@ -36,16 +36,15 @@ uint64_t seqset_max(const struct seqset *);
 bool seqset_next_run(const struct seqset *, uint64_t from, uint64_t *first, uint64_t *last);
 /* The first sequence >= from that is not a member. */
 uint64_t seqset_next_gap(const struct seqset *, uint64_t from);
-/* Add all members of `from`: false when out of memory (a part may have been added). */
-bool seqset_union(struct seqset *, const struct seqset *from);
+/* Adds all members of `from`. */
+void seqset_union(struct seqset *, const struct seqset *from);
 /* The same for its members in first..last that are also in `mask`, if that is not NULL. */
-bool seqset_union_part(struct seqset *, const struct seqset *from, uint64_t first, uint64_t last,
+void seqset_union_part(struct seqset *, const struct seqset *from, uint64_t first, uint64_t last,
                        const struct seqset *mask);
 
 /* Appends the encoded form to the buffer. */
 void seqset_encode(const struct seqset *, struct byte_buf *);
-/* Versions 1 and 2 into an empty set. false: malformed (bad encoding) or out of memory; the set is empty
- * then. */
+/* Reads version 1 or 2 into an empty set. Returns false for a bad encoding, and the set is then empty. */
 bool seqset_decode(struct seqset *, struct byte_reader *);
 
 #endif

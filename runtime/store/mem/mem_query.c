@@ -301,7 +301,6 @@ enum store_rc mem_last_msgs(struct store *s, struct store_filter f, uint64_t min
 struct deletes {
     struct byte_buf *out;
     struct seqset set;
-    bool failed;
 };
 
 static bool put_range(void *ctx, uint64_t first, uint64_t last)
@@ -310,8 +309,8 @@ static bool put_range(void *ctx, uint64_t first, uint64_t last)
     if (last - first >= LONG_RANGE)
         stream_state_put_run(d->out, first, last - first + 1);
     else
-        d->failed = !seqset_insert_range(&d->set, first, last);
-    return !d->failed;
+        seqset_insert_range(&d->set, first, last);
+    return true;
 }
 
 enum store_rc mem_encode_state(struct store *s, uint64_t failed, uint8_t **buf, size_t *len)
@@ -323,10 +322,10 @@ enum store_rc mem_encode_state(struct store *s, uint64_t failed, uint8_t **buf, 
     struct deletes d = {.out = &out};
     stream_state_put_head(&out, &h);
     (void)mem_deleted(s, 0, put_range, &d);
-    if (d.set.count > 0 && !d.failed)
+    if (d.set.count > 0)
         stream_state_put_set(&out, &d.set);
     seqset_free(&d.set);
-    if (out.failed || d.failed) {
+    if (out.failed) {
         buf_free(&out);
         return STORE_NO_MEMORY;
     }

@@ -1,5 +1,6 @@
 #include "server/commands/cli/connection.h"
 
+#include "base/array.h"
 #include "base/must.h"
 #include "server/commands/cli/dial_private.h"
 #include "server/commands/cli/interrupt.h"
@@ -75,16 +76,6 @@ static struct connection {
 static struct cli_socket *current_socket(void)
 {
     return nc.lent != NULL ? nc.lent : &nc.own;
-}
-
-static bool grow(struct codec_out *out, size_t need)
-{
-    uint8_t *larger = realloc(out->ptr, 2 * need);
-    if (larger == NULL)
-        cli_fail(CLI_FAILED, "out of memory");
-    out->ptr = larger;
-    out->cap = 2 * need;
-    return true;
 }
 
 static char *heap_text(slice text)
@@ -278,7 +269,7 @@ static bool connect_socket(const struct server_url *url, int64_t deadline)
 {
     connection_close();
     codec_server_init(&nc.parser);
-    nc.in.grow = nc.out.grow = grow;
+    nc.in.grow = nc.out.grow = array_must_grow_out;
     nc.in.len = nc.out.len = nc.at = 0;
     nc.open = true;
     nc.refused = nc.logged_in = false;

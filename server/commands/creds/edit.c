@@ -1,6 +1,8 @@
 /* Claims are changed as text, so that members which this program does not know stay. */
 #include "server/commands/creds/creds_private.h"
 
+#include "base/array.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,14 +21,10 @@ slice format(const char *fmt, ...)
 
 slice json_text(slice text)
 {
-    size_t room = 6 * text.len + 2;
-    void *p = kept(malloc(room));
-    struct codec_out out = codec_out_on(p, room);
+    struct codec_out out = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&out);
-    if (p == NULL)
-        die("out of memory");
     codec_json_string(&w, text);
-    return codec_out_slice(&out);
+    return slice_make(kept(out.ptr), out.len);
 }
 
 struct member {
@@ -81,12 +79,7 @@ slice json_with_all(slice object, slice *keys, size_t count, slice value)
 {
     struct codec_json p;
     struct member m;
-    size_t room = object.len + sizeof "{}";
-    for (size_t i = 0; i < count; i++)
-        room += keys[i].len + value.len + sizeof ",\"\":";
-    struct codec_out out = codec_out_on(kept(calloc(1, room)), room);
-    if (out.ptr == NULL)
-        die("out of memory");
+    struct codec_out out = MUST_OUT;
     qsort(keys, count, sizeof *keys, by_text);
     codec_out_byte(&out, '{');
     for (begin(&p, object); next_member(&p, &m);) {
@@ -99,7 +92,7 @@ slice json_with_all(slice object, slice *keys, size_t count, slice value)
             put_member(&out, keys[i], value);
     }
     codec_out_byte(&out, '}');
-    return codec_out_slice(&out);
+    return slice_make(kept(out.ptr), out.len);
 }
 
 slice json_with(slice object, const char *key, slice value)

@@ -75,18 +75,17 @@ slice read_text(const char *path)
     if (fd < 0 || fstat(fd, &st) != 0)
         die("%s: %s", path, strerror(errno));
     size_t len = 0, room = (size_t)2 * JWT_MAX;
-    uint8_t *text = malloc(room + 1);
+    uint8_t *text = must_malloc(room + 1);
     ssize_t n = 1;
-    while (text != NULL && len < room && (n = read(fd, text + len, room - len)) > 0)
+    while (len < room && (n = read(fd, text + len, room - len)) > 0)
         len += (size_t)n;
-    if (text == NULL || n < 0 || len == room)
-        die("%s: %s", path, text == NULL ? "out of memory" : n < 0 ? strerror(errno) : "too large");
+    if (n < 0 || len == room)
+        die("%s: %s", path, n < 0 ? strerror(errno) : "too large");
     if (fd != STDIN_FILENO)
         close(fd);
     text[len] = '\0';
     /* Shrink the buffer, because a command may read thousands of files. */
-    uint8_t *fitted = realloc(text, len + 1);
-    return slice_make(kept(fitted != NULL ? fitted : text), len);
+    return slice_make(kept(must_realloc(text, len + 1)), len);
 }
 
 bool exists(const char *path)

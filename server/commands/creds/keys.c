@@ -1,5 +1,6 @@
 #include "server/commands/creds/creds_private.h"
 
+#include "base/array.h"
 #include "identity/nkey.h"
 #include <sodium.h>
 #include <stdlib.h>
@@ -58,15 +59,13 @@ slice sign(const struct key *by, slice about, slice name, int64_t expires, slice
 
 slice sign_at(const struct key *by, slice about, slice name, int64_t issued, int64_t expires, slice nats)
 {
-    size_t room = 2 * nats.len + 8192;
-    void *text = kept(malloc(room));
-    struct codec_out out = codec_out_on(text, room);
+    struct codec_out out = MUST_OUT;
     struct jwt_head head = {.subject = about, .name = name, .issued = issued, .expires = expires};
-    if (text == NULL || !jwt_write(&out, &head, nats, by->kind, by->seed) || !codec_out_ok(&out))
+    if (!jwt_write(&out, &head, nats, by->kind, by->seed))
         die("the JWT could not be signed");
     if (out.len > JWT_MAX)
         die("the JWT would be larger than servers accept");
-    return codec_out_slice(&out);
+    return slice_make(kept(out.ptr), out.len);
 }
 
 static struct jwt *read_jwt_with(const char *path, struct jwt *(*how)(slice, char *))

@@ -2,6 +2,7 @@
 #include "server/commands/creds/commands_private.h"
 
 #include "base/array.h"
+#include "base/must.h"
 #include "server/commands/cli/push.h"
 #include "server/config/tools.h"
 
@@ -98,9 +99,9 @@ int main(int argc, char **argv)
 {
     if (is_push(argc, argv))
         return push_main(argc - 1, argv + 1);
-    struct call c = {.given = kept(calloc((size_t)argc, sizeof *c.given))};
+    struct call c = {.given = kept(must_calloc((size_t)argc, sizeof *c.given))};
     int id;
-    while (c.given != NULL && (id = getopt_long(argc, argv, "d:h", creds_options, NULL)) != -1) {
+    while ((id = getopt_long(argc, argv, "d:h", creds_options, NULL)) != -1) {
         if (id == 'h') {
             fputs(usage, stdout);
             return 0;

@@ -1,6 +1,7 @@
 /* Prints the contents of a JWT in readable form. Seeds are never shown. */
 #include "server/commands/creds/creds_private.h"
 
+#include "base/array.h"
 #include "base/terminal_text.h"
 #include "base/time_text.h"
 #include "identity/check.h"
@@ -65,9 +66,7 @@ static void show_account(const struct account_claims *a)
 /* Prints the claims as indented JSON, with one member on each line. */
 static void show_json(slice json)
 {
-    size_t room = 16 * json.len + 64;
-    void *text = malloc(room);
-    struct codec_out out = codec_out_on(text, room);
+    SCOPED_OUT out = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&out);
     struct codec_json p;
     struct codec_json_token tok;
@@ -88,9 +87,7 @@ static void show_json(slice json)
         else
             codec_json_raw(&w, tok.text);
     }
-    if (text != NULL && codec_out_ok(&out))
-        terminal_escape(stdout, format("\n%.*s\n", (int)out.len, (const char *)text), true);
-    free(text);
+    terminal_escape(stdout, format("\n%.*s\n", (int)out.len, (const char *)out.ptr), true);
 }
 
 static const char *kind_name(enum jwt_kind k)

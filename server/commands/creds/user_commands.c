@@ -1,6 +1,7 @@
 /* The commands `user` and `renew`. */
 #include "server/commands/creds/commands_private.h"
 
+#include "base/must.h"
 #include "server/commands/cli/json.h"
 #include "identity/stamp_tags.h"
 
@@ -146,9 +147,9 @@ static slice with_grants(slice nats, const struct call *c)
             inbox.subject = json_get_text(w.value, "");
     }
     struct permissions_config p = {.subscribe.allow = {&inbox, inbox.subject.len > 0}};
-    struct grant *grants = kept(calloc(count, sizeof *grants));
+    struct grant *grants = kept(must_calloc(count, sizeof *grants));
     struct arena *arena = arena_new(0);
-    if (grants == NULL || !grants_expand(grants, read_grants(c, grants), &p, arena))
+    if (!grants_expand(grants, read_grants(c, grants), &p, arena))
         die("out of memory");
     nats = with_allowed(nats, "pub", &p.publish.allow, 0);
     nats = with_allowed(nats, "sub", &p.subscribe.allow, inbox.subject.len > 0);

@@ -2,6 +2,7 @@
 #include "server/commands/creds/creds_private.h"
 
 #include "account/grants.h"
+#include "base/must.h"
 #include "base/time_text.h"
 
 #include <dirent.h>
@@ -202,11 +203,8 @@ slice revoke_users(const char *account, slice revocations, char **users, size_t 
     for (size_t i = 0; i < count; i++) {
         by_key |= codec_nkey_is(slice_str(users[i]), CODEC_NKEY_USER);
         for (slice keys = user_keys(account, users[i]); keys.len > 0;) {
-            slice *more = reallocarray(revoking.keys, revoking.count + 1, sizeof *more);
-            if (more == NULL)
-                die("out of memory");
-            revoking.keys = more;
-            more[revoking.count++] = next_key(&keys);
+            revoking.keys = must_realloc(revoking.keys, (revoking.count + 1) * sizeof *revoking.keys);
+            revoking.keys[revoking.count++] = next_key(&keys);
         }
     }
     if (by_key)

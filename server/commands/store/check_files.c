@@ -188,8 +188,7 @@ static int add_name(void *ctx, const char *name, bool is_dir)
     uint32_t n = is_dir ? 0 : block_number(name, ".blk");
     if (n == 0)
         return 0;
-    if (!ARRAY_RESERVE(c->blocks, l->cap, c->block_count + 1, 64))
-        return -1;
+    ARRAY_MUST_RESERVE(c->blocks, l->cap, c->block_count + 1, 64);
     c->blocks[c->block_count++] = (struct block_seen){.index = n};
     return 0;
 }

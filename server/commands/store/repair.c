@@ -3,6 +3,7 @@
  * The copy is written to NEW_DIR/jetstream.unfinished. Until it is complete, NEW_DIR/jetstream is a regular
  * file, so that no server starts on a part of the copy, or starts empty. */
 #include "base/array.h"
+#include "base/must.h"
 #include "server/commands/store/tool.h"
 #include "server/commands/store/repair_meta.h"
 #include "base/terminal_text.h"
@@ -87,24 +88,19 @@ static bool make_meta(struct opened *o)
     time_text(now_ns(), time);
     if (store_subjects(o->store, SLICE_EMPTY, add_subject, &l) != STORE_OK)
         return false;
-    size_t cap = l.json.len + 1024;
-    char *text = malloc(cap);
-    if (text != NULL) {
-        int n = snprintf(
-            text, cap,
-            "{\"Created\":\"%s\",\"name\":\"%s\",\"subjects\":[%.*s],\"retention\":\"limits\","
-            "\"max_consumers\":-1,\"max_msgs\":-1,\"max_bytes\":-1,\"max_age\":0,"
-            "\"max_msgs_per_subject\":-1,\"max_msg_size\":-1,\"discard\":\"old\",\"storage\":\"file\","
-            "\"num_replicas\":1,\"compression\":\"none\",\"allow_direct\":false,\"mirror_direct\":false,"
-            "\"sealed\":false,\"deny_delete\":false,\"deny_purge\":false,\"allow_rollup_hdrs\":false,"
-            "\"consumer_limits\":{},\"allow_msg_ttl\":false}",
-            time, o->where->name, (int)l.json.len, (const char *)slice_ptr(buf_view(&l.json)));
-        buf_bytes(&o->meta.json, text, (size_t)n);
-    }
+    char *text = must_printf(
+        "{\"Created\":\"%s\",\"name\":\"%s\",\"subjects\":[%.*s],\"retention\":\"limits\","
+        "\"max_consumers\":-1,\"max_msgs\":-1,\"max_bytes\":-1,\"max_age\":0,"
+        "\"max_msgs_per_subject\":-1,\"max_msg_size\":-1,\"discard\":\"old\",\"storage\":\"file\","
+        "\"num_replicas\":1,\"compression\":\"none\",\"allow_direct\":false,\"mirror_direct\":false,"
+        "\"sealed\":false,\"deny_delete\":false,\"deny_purge\":false,\"allow_rollup_hdrs\":false,"
+        "\"consumer_limits\":{},\"allow_msg_ttl\":false}",
+        time, o->where->name, (int)l.json.len, (const char *)slice_ptr(buf_view(&l.json)));
+    buf_slice(&o->meta.json, slice_str(text));
     free(text);
     buf_free(&l.json);
     buf_free(&l.last);
-    return text != NULL && !o->meta.json.failed;
+    return !o->meta.json.failed;
 }
 
 /* Sets the keys of an encrypted stream whose metadata does not open, and removes that metadata from the

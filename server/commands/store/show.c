@@ -2,6 +2,7 @@
 #include "server/commands/store/tool.h"
 
 #include "base/array.h"
+#include "base/must.h"
 #include "base/terminal_text.h"
 #include "base/time_text.h"
 
@@ -106,14 +107,8 @@ static void info_data(struct tool *t, const struct tree_stream *s, const struct 
                       const struct tree_consumer *consumers, size_t count)
 {
     char first[TIME_TEXT_MAX], last[TIME_TEXT_MAX];
-    struct consumer_parts *parts = calloc(count + 1, sizeof *parts);
-    struct codec_value *values = calloc(count + 1, sizeof *values);
-    if (parts == NULL || values == NULL) {
-        t->write_failed = true;
-        free(parts);
-        free(values);
-        return;
-    }
+    struct consumer_parts *parts = must_calloc(count + 1, sizeof *parts);
+    struct codec_value *values = must_calloc(count + 1, sizeof *values);
     for (size_t i = 0; i < count; i++)
         values[i] = consumer_value(&parts[i], &consumers[i]);
     struct codec_value list = {.type = CODEC_VALUE_ARRAY};

@@ -393,8 +393,8 @@ bool tree_consumers(struct opened *o, struct tree_consumer **out, size_t *count)
     enum store_rc rc = files_list_dir(o->tree->disk, obs, &l);
     if (rc != STORE_OK)
         return rc == STORE_NOT_FOUND;
-    *out = calloc(l.count + 1, sizeof **out);
-    bool ok = *out != NULL;
+    *out = must_calloc(l.count + 1, sizeof **out);
+    bool ok = true;
     for (size_t i = 0; ok && i < l.count; i++) {
         if (l.is_dir[i])
             ok = read_consumer(o, obs, l.names[i], &(*out)[(*count)++]);

@@ -118,10 +118,10 @@ enum store_rc __wrap_block_compact(struct block *b)
 }
 
 __typeof__(tombstones_collect) __real_tombstones_collect, __wrap_tombstones_collect;
-bool __wrap_tombstones_collect(slice plain, struct seqset *all)
+void __wrap_tombstones_collect(slice plain, struct seqset *all)
 {
     examined_by_jobs += sim_server_world(server)->running == NULL;
-    return __real_tombstones_collect(plain, all);
+    __real_tombstones_collect(plain, all);
 }
 
 /* ---- a server and a client ---- */

@@ -553,10 +553,10 @@ static void check_encoded(struct model *m, struct side *d)
         bool same_head = h.msgs == st.msgs && h.bytes == st.bytes && h.first == st.first &&
                          h.last == st.last && h.failed == 7 && h.deleted == st.num_deleted;
         while (stream_state_get_block(&r, &first, &count, &set)) {
-            bool ok =
-                count > 0 ? seqset_insert_range(&all, first, first + count - 1) : seqset_union(&all, &set);
-            if (!ok)
-                abort();
+            if (count > 0)
+                seqset_insert_range(&all, first, first + count - 1);
+            else
+                seqset_union(&all, &set);
             seqset_free(&set);
         }
         if (!same_head || r.bad)
@@ -717,8 +717,7 @@ static void do_sync_deletes(struct model *m)
         if (endless || one_in(m, 2)) {
             stream_state_put_run(&b, first[i], last[i] - first[i] + 1);
         } else {
-            if (!seqset_insert_range(&set, first[i], last[i]))
-                abort();
+            seqset_insert_range(&set, first[i], last[i]);
             stream_state_put_set(&b, &set);
         }
         seqset_free(&set);

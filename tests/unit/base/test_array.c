@@ -29,8 +29,19 @@ static void a_size_that_overflows_changes_nothing(void)
     free(items);
 }
 
+static void a_joined_text_goes_on_growing(void)
+{
+    SCOPED_OUT out = MUST_JOIN(SLICE_LIT("$JS."), SLICE_EMPTY, SLICE_LIT("API"));
+    CU_ASSERT(slice_eq_str(codec_out_slice(&out), "$JS.API"));
+    for (size_t i = 0; i < 1000; i++)
+        codec_out_put(&out, SLICE_LIT(".x"));
+    CU_ASSERT(codec_out_ok(&out) && out.len == 2007);
+    CU_ASSERT(slice_starts(codec_out_slice(&out), SLICE_LIT("$JS.API.x.x")));
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(growth_doubles_and_keeps_the_items),
     UNIT_TEST(a_size_that_overflows_changes_nothing),
+    UNIT_TEST(a_joined_text_goes_on_growing),
 };
 UNIT_MAIN("array", tests)

@@ -338,7 +338,7 @@ static void test_union_of_a_part(void)
         uint64_t first = sched_below(random, SEQS), last = sched_below(random, SEQS), count = 0, wrong = 0;
         for (int i = 0; i < 10 * round; i++)
             seqset_insert(i % 2 == 0 ? &from : &mask, sched_below(random, SEQS));
-        CU_ASSERT(seqset_union_part(&to, &from, first, last, round % 2 == 0 ? &mask : NULL));
+        seqset_union_part(&to, &from, first, last, round % 2 == 0 ? &mask : NULL);
         for (uint64_t seq = 0; seq < SEQS; seq++) {
             bool in = seq >= first && seq <= last && seqset_has(&from, seq) &&
                       (round % 2 == 1 || seqset_has(&mask, seq));

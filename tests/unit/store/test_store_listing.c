@@ -261,7 +261,8 @@ static void a_walk_survives_removals(void)
 
 static bool collect_range(void *ctx, uint64_t first, uint64_t last)
 {
-    return seqset_insert_range(ctx, first, last);
+    seqset_insert_range(ctx, first, last);
+    return true;
 }
 
 static void deleted_from_a_sequence(void)

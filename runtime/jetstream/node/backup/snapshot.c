@@ -425,17 +425,16 @@ static bool add_consumers(struct js_saved_consumer **list, const struct hosted_s
     return true;
 }
 
-/* Sets the snapshot's `items`. Returns false on allocation failure. */
-static bool list_consumers(struct js_snapshot *s)
+/* Sets the snapshot's `items`. */
+static void list_consumers(struct js_snapshot *s)
 {
     size_t count = 0;
     for (const struct js_saved_consumer *k = s->consumers; k != NULL; k = k->next)
         count++;
-    s->items = calloc(count + 1, sizeof *s->items);
-    for (const struct js_saved_consumer *k = s->consumers; s->items != NULL && k != NULL; k = k->next)
+    s->items = must_calloc(count + 1, sizeof *s->items);
+    for (const struct js_saved_consumer *k = s->consumers; k != NULL; k = k->next)
         s->items[s->count++] = (struct backup_consumer){
             .name = slice_str(k->name), .config = codec_out_slice(&k->config), .state = &k->state};
-    return s->items != NULL;
 }
 
 /* Writes the stream's history, including the positions of its sources, into the backup. Without the
@@ -506,22 +505,23 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
         s->check_first = state.first > 0 ? state.first : 1;
         s->check_last = state.last > 0 ? state.last : 1;
     }
-    s->client = js_out();
-    s->deliver = js_out();
+    s->client = MUST_OUT;
+    s->deliver = MUST_OUT;
     codec_out_put(&s->client, t->client);
     codec_out_put(&s->deliver, r->deliver_subject);
     js_shard_token(h->shard, s->id, JS_ID_LEN);
     internal_sub_init(&s->box, h->shard->delivery, (size_t)s->slots + 1024, (size_t)16 << 20, read_ack);
     s->next = h->snapshots;
     h->snapshots = s;
-    bool ok =
-        is_whole && codec_out_ok(&s->client) && codec_out_ok(&s->deliver) &&
-        (js_lease_use(h, r->lease, &s->consumers) || r->no_consumers || add_consumers(&s->consumers, h)) &&
-        list_consumers(s) &&
-        js_subscribe(&s->box, h->account, &s->acks, 0, "$JS.SNAPSHOT.ACK.%s.%.*s.>", h->name, JS_ID_LEN,
-                     s->id) &&
-        backup_new(stream_store(h->engine), s->items, s->count, s->start, &s->backup) == STORE_OK &&
-        stream_config_copy(&s->config, stream_config(h->engine));
+    bool ok = is_whole && (js_lease_use(h, r->lease, &s->consumers) || r->no_consumers ||
+                           add_consumers(&s->consumers, h));
+    if (ok)
+        list_consumers(s);
+    ok = ok &&
+         js_subscribe(&s->box, h->account, &s->acks, 0, "$JS.SNAPSHOT.ACK.%s.%.*s.>", h->name, JS_ID_LEN,
+                      s->id) &&
+         backup_new(stream_store(h->engine), s->items, s->count, s->start, &s->backup) == STORE_OK &&
+         stream_config_copy(&s->config, stream_config(h->engine));
     if (!ok) {
         release(s);
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);

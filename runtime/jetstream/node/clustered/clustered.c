@@ -181,7 +181,8 @@ static int start_meta_group(struct js_clustered *c)
         return rc;
     js_marks_open(c);
     js_stored_open(c);
-    if (!js_clustered_open_table(c) || !js_clustered_listen(c))
+    js_clustered_open_table(c);
+    if (!js_clustered_listen(c))
         return -ENOMEM;
     return js_cluster_start(n->cluster, n->options.clustering.expected);
 }

@@ -206,18 +206,15 @@ static void advance_adoption(struct js_clustered *c, const struct adopt_group *g
 static enum store_rc replace_list(struct js_clustered *c, struct byte_buf *left)
 {
     struct clustered_adoption *d = c->adoption;
-    struct adopt_index index = {0};
-    if (left->failed || !adopt_index_make(&index, buf_view(left)))
+    if (left->failed)
         return STORE_NO_MEMORY;
     enum store_rc rc = adopt_list_write(c->node->root.disk, c->node->dir, buf_view(left));
-    if (rc != STORE_OK) {
-        adopt_index_free(&index);
+    if (rc != STORE_OK)
         return rc;
-    }
     adopt_index_free(&d->index);
     buf_free(&d->list);
-    d->index = index;
     d->list = *left;
+    adopt_index_make(&d->index, buf_view(&d->list));
     *left = (struct byte_buf){0};
     return STORE_OK;
 }
@@ -296,7 +293,7 @@ static void replace_go_leader(struct js_clustered *c, const struct raft_status *
     const struct js_peer *leader = js_node_peer(c->node, s->leader);
     if (leader == NULL || leader->is_midge || s->leading || s->observer)
         return;
-    SCOPED_OUT out = js_out();
+    SCOPED_OUT out = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&out);
     char inbox[40];
     codec_json_object(&w);
@@ -306,9 +303,8 @@ static void replace_go_leader(struct js_clustered *c, const struct raft_status *
     codec_json_object_end(&w);
     codec_json_object_end(&w);
     snprintf(inbox, sizeof inbox, "$SYS._INBOX.%s.adopt", c->self);
-    if (codec_out_ok(&out))
-        js_clustered_publish(c, SLICE_LIT("$JS.API.META.LEADER.STEPDOWN"), slice_str(inbox),
-                             codec_out_slice(&out));
+    js_clustered_publish(c, SLICE_LIT("$JS.API.META.LEADER.STEPDOWN"), slice_str(inbox),
+                         codec_out_slice(&out));
 }
 
 static void warn_if_slow(struct js_clustered *c)
@@ -393,7 +389,8 @@ enum store_rc js_adopt_open(struct js_clustered *c)
     d->warn_at = n->api_loop->now + WARN_EVERY;
     d->undecided = !js_adopt_is_complete(c);
     atomic_store(&n->options.delivery->js_joining, d->undecided);
-    return adopt_index_make(&d->index, buf_view(&d->list)) ? STORE_OK : STORE_NO_MEMORY;
+    adopt_index_make(&d->index, buf_view(&d->list));
+    return STORE_OK;
 }
 
 void js_adopt_free(struct js_clustered *c)

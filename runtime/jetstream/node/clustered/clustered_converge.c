@@ -233,7 +233,7 @@ static void send_state(struct hosted_stream *h, const struct js_args *q)
 {
     struct js_node *n = h->shard->node;
     struct account *system = js_node_system(n);
-    SCOPED_OUT out = js_out();
+    SCOPED_OUT out = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&out);
     const struct stream_info_options plain = {0};
     if (hosted_stream_is_ready(h) && system != NULL) {
@@ -242,9 +242,7 @@ static void send_state(struct hosted_stream *h, const struct js_args *q)
         codec_json_key(&w, SLICE_LIT("state"));
         stream_state_write(h->engine, &w, &plain);
         codec_json_object_end(&w);
-        const struct js_outgoing to = {.to = q->text, .data = codec_out_slice(&out)};
-        if (codec_out_ok(&out))
-            js_shard_send(h->shard, system, &to);
+        js_shard_send(h->shard, system, &(struct js_outgoing){.to = q->text, .data = codec_out_slice(&out)});
     }
 }
 
@@ -585,16 +583,14 @@ void js_converge_add_info(struct js_clustered *c, slice account, slice stream, s
         return;
     const struct converging *g = *find(c, account, stream, SLICE_EMPTY);
     const char *type = g != NULL && g->led ? g->type : NULL;
-    SCOPED_OUT desired = js_out();
+    SCOPED_OUT desired = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&desired);
     meta_view_put_desired(js_cluster_peers(c->node->cluster), &w, &s->now->group.desired,
                           type != NULL ? g->text : NULL, type);
-    if (codec_out_ok(&desired)) {
-        cluster->len--; /* Removes the object's closing brace. */
-        codec_out_put(cluster, SLICE_LIT(",\"desired\":"));
-        codec_out_put(cluster, codec_out_slice(&desired));
-        codec_out_byte(cluster, '}');
-    }
+    cluster->len--; /* Removes the object's closing brace. */
+    codec_out_put(cluster, SLICE_LIT(",\"desired\":"));
+    codec_out_put(cluster, codec_out_slice(&desired));
+    codec_out_byte(cluster, '}');
 }
 
 void js_converge_add_consumer_info(struct js_clustered *c, const struct js_task *t, struct codec_out *info)

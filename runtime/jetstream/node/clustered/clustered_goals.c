@@ -28,7 +28,7 @@ struct js_waiter *js_clustered_client(const struct js_clustered *c, const struct
     const struct stream_assignment *s = m->stream;
     const struct consumer_assignment *k = m->consumer;
     char cancel[JS_NAME_MAX + 40];
-    SCOPED_OUT client = js_out();
+    SCOPED_OUT client = MUST_OUT;
     struct codec_json_writer json = codec_json_writer_on(&client);
     codec_json_write(&json, &client_info_table, k != NULL ? &k->client : &s->client);
     struct js_task request = {.kind = kind,
@@ -42,7 +42,7 @@ struct js_waiter *js_clustered_client(const struct js_clustered *c, const struct
         snprintf(cancel, sizeof cancel, "$JS.API.STREAM.CANCEL_MOVE.%.*s", LOG_SLICE(s->config.name));
         request.subject = slice_str(cancel);
     }
-    struct js_waiter *w = codec_out_ok(&client) ? js_waiter_copy(c->node, &request) : NULL;
+    struct js_waiter *w = js_waiter_copy(c->node, &request);
     if (w != NULL && kind == JS_STREAM_UPDATE)
         w->consumer_count = js_task_count_consumers(c->node, &request);
     return w;

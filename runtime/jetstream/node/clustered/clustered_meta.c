@@ -170,16 +170,13 @@ static void become_meta_leader(struct js_clustered *c)
     c->log->led_since = c->node->api_loop->now;
     served_repeat(&c->api->served, c->log->led_since);
     c->log->committed = c->log->proposed;
-    if (c->lead == NULL || !meta_lead_rename_clusters(c->lead, &why) ||
+    if (!meta_lead_rename_clusters(c->lead, &why) ||
         !meta_lead_repair(c->lead, NULL, js_node_wall(c->node), &why))
         log_err(c->node->options.log, "out of memory to lead the JetStream cluster");
-    if (c->lead == NULL)
-        js_clustered_out_of_memory(c);
     find_joined_servers(c, &(struct peer_set){0});
     if (log_needs_snapshot(c))
         save_table(c, SAVE_NOW);
-    if (c->lead != NULL)
-        leader_wait_serve(&c->api->for_lead);
+    leader_wait_serve(&c->api->for_lead);
     handover_wake(&c->handover);
 }
 
@@ -384,12 +381,10 @@ static void end_rebuild(void *ctx)
 static bool begin_table_rebuild(void *ctx)
 {
     struct js_clustered *c = ctx;
-    struct meta_engine *empty =
-        c->ended ? NULL : meta_engine_new(slice_str(c->self), &(struct meta_sink){.ctx = NULL});
-    if (empty == NULL)
+    if (c->ended)
         return false;
     meta_engine_free(c->rebuilt);
-    c->rebuilt = empty;
+    c->rebuilt = meta_engine_new(slice_str(c->self), &(struct meta_sink){.ctx = NULL});
     meta_engine_stage(c->table, true);
     c->staging = true;
     c->log->entries_are_new = false;
@@ -556,17 +551,14 @@ const struct js_meta_upper js_clustered_upper = {
 
 /* ---- lifecycle ---- */
 
-bool js_clustered_open_table(struct js_clustered *c)
+void js_clustered_open_table(struct js_clustered *c)
 {
     JS_ASSERT_API_LOOP(c->node);
     const struct meta_sink sink = {c, js_clustered_run, NULL};
     c->table = meta_engine_new(slice_str(c->self), &sink);
-    if (c->table == NULL)
-        return false;
     meta_engine_stage(c->table, true);
     c->log->leaderless = c->node->api_loop->now;
     js_node_arm(c->node, &c->log->snapshot, SNAPSHOT_EACH, on_snapshot_timer, c);
-    return true;
 }
 
 void js_clustered_close_table(struct js_clustered *c)

@@ -35,8 +35,8 @@ struct clustered_meta {
 /* The meta group's callbacks. Their context is a struct js_clustered. */
 extern const struct js_meta_upper js_clustered_upper;
 
-/* Creates the empty table, before the meta group starts. Returns false on allocation failure. */
-bool js_clustered_open_table(struct js_clustered *);
+/* Creates the empty table, before the meta group starts. */
+void js_clustered_open_table(struct js_clustered *);
 /* Stops the snapshots and frees the leader's state. The table stays until js_clustered_free. */
 void js_clustered_close_table(struct js_clustered *);
 /* Records that this server had no memory for a committed change. It tries again every second. Meanwhile it

@@ -51,8 +51,7 @@ void js_clustered_send_query(struct js_clustered *c, const char token[TOKEN], co
     SCOPED_OUT subject = js_account_subject(consumer ? "$JSC.CI." : "$JSC.SI.", w->account, w->stream);
     codec_out_put(&subject, consumer ? SLICE_LIT(".") : SLICE_EMPTY);
     codec_out_put(&subject, w->consumer);
-    if (codec_out_ok(&subject))
-        js_clustered_publish(c, codec_out_slice(&subject), slice_make(reply, (size_t)len), body);
+    js_clustered_publish(c, codec_out_slice(&subject), slice_make(reply, (size_t)len), body);
 }
 
 /* ---- assets whose servers are all offline ---- */
@@ -69,21 +68,21 @@ static bool reply_if_all_offline(struct js_clustered *c, struct js_task *t)
     int64_t now = js_node_wall(c->node);
     if (g == NULL || (t->kind == JS_CONSUMER_INFO && a == NULL) || js_clustered_online(c, g) > 0)
         return false;
-    SCOPED_OUT cluster = js_out(), object = js_out();
+    SCOPED_OUT cluster = MUST_OUT, object = js_out();
     struct codec_json_writer w = codec_json_writer_on(&object);
     meta_view_put_offline(js_cluster_peers(c->node->cluster), c->node->options.clustering.name, g, &cluster);
     js_fail(&why, JS_ERR_CLUSTER_INCOMPLETE);
-    if (a != NULL && codec_out_ok(&cluster)) {
+    if (a != NULL) {
         codec_json_object(&w);
         consumer_follower_info_write(&w, s->name, a->name, js_time_ns(a->created), &a->config, &nothing,
                                      codec_out_slice(&cluster), now, true);
         codec_json_object_end(&w);
     }
-    const struct js_task_result said = {
-        .failure = &why,
-        .state = SLICE_LIT(CLUSTERED_NO_STATE),
-        .object = codec_out_ok(&object) ? codec_out_slice(&object) : SLICE_EMPTY,
-        .cluster = codec_out_ok(&cluster) ? codec_out_slice(&cluster) : SLICE_EMPTY};
+    const struct js_task_result said = {.failure = &why,
+                                        .state = SLICE_LIT(CLUSTERED_NO_STATE),
+                                        .object =
+                                            codec_out_ok(&object) ? codec_out_slice(&object) : SLICE_EMPTY,
+                                        .cluster = codec_out_slice(&cluster)};
     js_api_done(t, &said, now);
     return true;
 }

@@ -244,7 +244,7 @@ void js_clustered_rescue(struct js_clustered *c, const struct internal_msg *l)
     struct quorums q = {0};
     if (js_cluster_meta(c->node->cluster) == NULL)
         return;
-    SCOPED_OUT out = js_out();
+    SCOPED_OUT out = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&out);
     bool ok = rescue(c, l, &q, &why);
     codec_json_object(&w);
@@ -259,6 +259,6 @@ void js_clustered_rescue(struct js_clustered *c, const struct internal_msg *l)
     if (ok)
         js_advise_server(c->node->api_shard, SLICE_LIT("$JS.EVENT.ADVISORY.SERVER.META_RESCUE"),
                          "io.nats.jetstream.advisory.v1.meta_rescue", put_quorums, &q);
-    if (l->reply.len > 0 && codec_out_ok(&out))
+    if (l->reply.len > 0)
         js_clustered_publish(c, l->reply, SLICE_EMPTY, codec_out_slice(&out));
 }

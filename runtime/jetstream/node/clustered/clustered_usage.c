@@ -86,13 +86,13 @@ static void take_report(struct js_clustered *c, slice key, slice body)
 void js_clustered_usage_receive(struct js_clustered *c, slice subject, slice body)
 {
     JS_ASSERT_API_LOOP(c->node);
-    SCOPED_OUT unescaped = js_out();
+    SCOPED_OUT unescaped = MUST_OUT;
     slice key = slice_from(subject, sizeof("$JSC.ARU.") - 1),
           text = slice_first(key, key.len < 9 ? 0 : key.len - 9);
     if (!slice_eq(accounts_name_in_subject(accounts_now(c->node->options.accounts), text, &unescaped),
                   text)) {
         codec_out_put(&unescaped, slice_from(key, text.len));
-        key = codec_out_ok(&unescaped) ? codec_out_slice(&unescaped) : SLICE_EMPTY;
+        key = codec_out_slice(&unescaped);
     }
     take_report(c, key, body);
 }
@@ -145,8 +145,7 @@ static void publish_report(struct js_clustered *c, struct js_account *a, bool ne
     a->usage_rounds = 0;
     memcpy(a->sent_usage, body, sizeof body);
     SCOPED_OUT subject = js_account_subject("$JSC.ARU.", a->account->name, slice_str(c->self));
-    if (codec_out_ok(&subject))
-        js_clustered_publish(c, codec_out_slice(&subject), SLICE_EMPTY, slice_make(body, len));
+    js_clustered_publish(c, codec_out_slice(&subject), SLICE_EMPTY, slice_make(body, len));
 }
 
 void js_clustered_usage_report(struct js_clustered *c, struct js_account *a, slice stream)

@@ -457,17 +457,16 @@ static const struct consumer_sink sink = {.deliver = deliver,
 
 bool hosted_consumer_describe(const struct hosted_consumer *c, bool as_created, struct codec_out *info)
 {
-    SCOPED_OUT cluster = js_out();
+    SCOPED_OUT cluster = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&cluster);
     if (c->replica != NULL)
         consumer_replica_put(c->replica, &w);
     else
         codec_out_put(&cluster, js_node_r1_info(c->stream->shard->node));
-    bool ok = codec_out_ok(&cluster);
     w = codec_json_writer_on(info);
     codec_json_object(&w);
-    (as_created ? consumer_create_info_write : consumer_info_write)(
-        &w, c->engine, ok ? codec_out_slice(&cluster) : SLICE_EMPTY, now_of(c));
+    (as_created ? consumer_create_info_write : consumer_info_write)(&w, c->engine, codec_out_slice(&cluster),
+                                                                    now_of(c));
     hosted_consumer_put_verdict(c, &w);
     bool feeds_copy = consumer_config(c->engine)->sourcing || consumer_config(c->engine)->direct;
     if (feeds_copy)
@@ -484,7 +483,7 @@ bool hosted_consumer_describe(const struct hosted_consumer *c, bool as_created, 
         stream_marks_write(c->stream->engine, js_metadata_get(&config->metadata, MARK_KEY), &w);
     }
     codec_json_object_end(&w);
-    return ok && codec_out_ok(info);
+    return codec_out_ok(info);
 }
 
 /* A reply that waits until the change that it reports is committed. */

@@ -12,7 +12,7 @@
 
 static void log_set_aside(const struct js_node *n, const struct js_removal *r, const char *id)
 {
-    SCOPED_OUT command = js_out();
+    SCOPED_OUT command = MUST_OUT;
     const struct asset_name *a = &r->name;
     owner_put_command(&command, &n->root, "restore");
     owner_put_word(&command, slice_str(id));
@@ -22,7 +22,7 @@ static void log_set_aside(const struct js_node *n, const struct js_removal *r, c
         "run: %.*s",
         a->consumer.len > 0 ? "consumer" : "stream", ROOT_TEXT(a->account), ROOT_TEXT(a->stream),
         a->consumer.len > 0 ? " > " : "", ROOT_TEXT(a->consumer), js_removal_text(r->why),
-        ROOT_TEXT(codec_out_ok(&command) ? codec_out_slice(&command) : slice_str(id)));
+        ROOT_TEXT(codec_out_slice(&command)));
 }
 
 /* Sets the directory aside. If that fails, as on a full disk, it renames the directory to a name that no

@@ -82,7 +82,7 @@ static struct js_store_opening *prepare(struct hosted_stream *h, const struct st
     struct js_store_opening *f = must_calloc(1, sizeof *f);
     size_t dir = strlen(h->dir) + 1;
     *f = (struct js_store_opening){
-        .stream = h, .shard = s, .host = s->host, .meta = js_out(), .names = js_out()};
+        .stream = h, .shard = s, .host = s->host, .meta = js_out(), .names = MUST_OUT};
     f->options = hosted_store_options(h, c, created, &f->meta);
     codec_out_put(&f->names, slice_make(h->dir, dir));
     codec_out_put(&f->names, slice_str(h->name));
@@ -90,7 +90,7 @@ static struct js_store_opening *prepare(struct hosted_stream *h, const struct st
     f->host.over = &s->over;
     f->host.port = storage_port_new(s->node->writer.storage, notify, NULL);
     f->host.cache = store_cache_new(CACHE);
-    if (!codec_out_ok(&f->names) || !codec_out_ok(&f->meta)) {
+    if (!codec_out_ok(&f->meta)) {
         free_opening(f);
         return NULL;
     }

@@ -166,10 +166,8 @@ bool hosted_stream_prepare(struct hosted_stream *h, const struct stream_config *
     else if (h->state != HOSTED_STREAM_CLOSED)
         hosted_stream_set_state(h, HOSTED_STREAM_CLOSED);
     if (c->storage == STORE_FILE)
-        h->dir =
-            (char *)js_format("%s/%.*s/streams/%s", h->shard->node->dir, LOG_SLICE(h->account->name), h->name)
-                .ptr;
-    if (h->engine == NULL || (c->storage == STORE_FILE && h->dir == NULL))
+        h->dir = must_printf("%s/%.*s/streams/%s", h->shard->node->dir, LOG_SLICE(h->account->name), h->name);
+    if (h->engine == NULL)
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     mqtt_hooks.node.open(h);
     return hosted_stream_subscribe(h) || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);

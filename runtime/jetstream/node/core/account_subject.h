@@ -6,10 +6,10 @@
 #include "base/name_escape.h"
 #include "jetstream/config/document.h"
 
-/* Returns PREFIX, the account, a dot and `token`. The caller checks it with codec_out_ok, and frees `ptr`. */
+/* Returns PREFIX, the account, a dot and `token`. The caller frees `ptr`. */
 static inline struct codec_out js_account_subject(const char *prefix, slice account, slice token)
 {
-    struct codec_out out = js_out();
+    struct codec_out out = MUST_OUT;
     codec_out_put(&out, slice_str(prefix));
     /* The name PING is not escaped: it has no special meaning in these subjects, and the Go server expects it
      * as it is. */

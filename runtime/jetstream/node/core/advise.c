@@ -15,7 +15,7 @@ void js_advise_server(const struct js_shard *s, slice subject, const char *type,
     struct account *system = js_node_system(s->node);
     if (system == NULL || !event_is_wanted(s->delivery, system, subject))
         return;
-    SCOPED_OUT out = js_out();
+    SCOPED_OUT out = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_object(&w);
     event_put_head(s->delivery, &w, type);

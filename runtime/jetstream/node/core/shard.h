@@ -160,7 +160,7 @@ void js_shard_log(void *shard, int level, const char *line);
 void js_shard_token(const struct js_shard *, char *to, size_t len);
 
 /* Subscribes the queue to a formatted subject of at most 1023 bytes, unless *sub is set already. Returns
- * false on allocation failure. */
+ * false if the subject is invalid or longer. */
 __attribute__((format(printf, 5, 6))) bool js_subscribe(struct internal_sub *, struct account *,
                                                         struct sub **sub, uint32_t tag, const char *fmt, ...);
 /* Ends those of the `count` subscriptions that are not NULL, and sets them to NULL. */

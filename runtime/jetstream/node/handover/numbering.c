@@ -5,6 +5,7 @@
  * failure the successor recognizes twins only by their contents. */
 #include "jetstream/node/handover/handover_private.h"
 
+#include "base/must.h"
 #include "delivery/peers.h"
 #include "jetstream/node/core/shard.h"
 
@@ -30,10 +31,9 @@ void handover_number(struct handover *h, struct internal_sub *box, struct accoun
     bool is_needed = handover_holds(h) || h->in.state >= HANDOVER_ACCEPTED;
     if (!is_needed)
         numbering_end(h);
-    struct sub **subs =
-        is_needed && count > 0 && h->numbered.subs == NULL ? calloc(count, sizeof(struct sub *)) : NULL;
-    if (subs == NULL)
+    if (!is_needed || count == 0 || h->numbered.subs != NULL)
         return;
+    struct sub **subs = must_calloc(count, sizeof(struct sub *));
     h->numbered = (struct handover_numbering){box, a, subs, count, 0};
     for (size_t i = 0; i < count; i++) {
         subs[i] = js_subscribe_service_in(h->shard, a, &numbering, subjects[i], SLICE_LIT(PEERS_NUMBERED));

@@ -112,7 +112,7 @@ void hosted_source_close(struct hosted_stream *);
  * PubAck returns in the stream's own account. */
 
 /* Subscribes the stream's queue to its redriven messages with `tag` while it leads a group, and unsubscribes
- * it otherwise. Returns false on allocation failure. */
+ * it otherwise. Returns false if the subject is invalid. */
 bool hosted_redrive_listen(struct hosted_stream *, bool leads, uint32_t tag);
 /* Takes a message of that subscription. The result is that of stream_redrive. */
 bool hosted_redrive_take(struct hosted_stream *, const struct stream_message *, int64_t now);

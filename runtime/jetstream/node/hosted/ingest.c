@@ -272,7 +272,7 @@ void js_trace_report(struct hosted_stream *h, struct delivery *d, struct msg_tra
                      const struct stream_trace_event *event)
 {
     char time[TIME_TEXT_MAX];
-    SCOPED_OUT out = js_out();
+    SCOPED_OUT out = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_object(&w);
     codec_json_put_string(&w, "type", SLICE_LIT("js"));
@@ -288,7 +288,7 @@ void js_trace_report(struct hosted_stream *h, struct delivery *d, struct msg_tra
     if (event->error != NULL)
         codec_json_put_string(&w, "error", slice_str(event->error));
     codec_json_object_end(&w);
-    msg_trace_part_end(part, d, codec_out_ok(&out) ? codec_out_slice(&out) : SLICE_EMPTY);
+    msg_trace_part_end(part, d, codec_out_slice(&out));
 }
 
 bool js_trace_publish(struct hosted_stream *h, struct stream_publish *p, struct msg_trace_part *part,

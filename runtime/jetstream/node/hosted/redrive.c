@@ -15,9 +15,7 @@ bool hosted_redrive_listen(struct hosted_stream *h, bool leads, uint32_t tag)
     if (system == NULL || h->subs.redrives != NULL)
         return true;
     SCOPED_OUT subject = js_account_subject(REDRIVE_PREFIX, h->account->name, slice_str(h->name));
-    if (codec_out_ok(&subject))
-        h->subs.redrives =
-            internal_sub_subscribe(&h->box, system, codec_out_slice(&subject), SLICE_EMPTY, tag);
+    h->subs.redrives = internal_sub_subscribe(&h->box, system, codec_out_slice(&subject), SLICE_EMPTY, tag);
     h->subs.redrives_in = h->subs.redrives != NULL ? account_ref(system) : NULL;
     return h->subs.redrives != NULL;
 }
@@ -40,5 +38,5 @@ bool hosted_redrive_send(struct hosted_stream *h, const struct consumer_message 
     SCOPED_OUT to = js_account_subject(REDRIVE_PREFIX, h->account->name, slice_str(h->name));
     const struct js_outgoing out = {
         .to = codec_out_slice(&to), .reply = reply, .hdr = m->hdr, .data = m->data, .after = h->account};
-    return system != NULL && codec_out_ok(&to) && js_shard_send(h->shard, system, &out) == DELIVERY_YES;
+    return system != NULL && js_shard_send(h->shard, system, &out) == DELIVERY_YES;
 }

@@ -26,7 +26,7 @@ void group_advise(const struct group_member *m, const char *consumer, enum group
     for (int i = 0; i < 2; i++) {
         if (whom[i] == NULL || !event_is_wanted(d, whom[i], to))
             continue;
-        SCOPED_OUT out = js_out();
+        SCOPED_OUT out = MUST_OUT;
         struct codec_json_writer w = codec_json_writer_on(&out);
         codec_json_object(&w);
         event_put_this_head(&head, &w, types[kind][consumer != NULL]);

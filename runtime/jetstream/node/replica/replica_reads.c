@@ -118,11 +118,9 @@ static void request_sequences(void *ctx, uint32_t number)
 {
     struct replica_reads *r = ctx;
     char reply[READS_INBOX];
-    struct codec_out subject =
-        js_account_subject("$JSC.SI.", r->stream->account->name, slice_str(r->stream->name));
-    if (codec_out_ok(&subject) && open_inbox(r, number, reply))
+    SCOPED_OUT subject = js_account_subject("$JSC.SI.", r->stream->account->name, slice_str(r->stream->name));
+    if (open_inbox(r, number, reply))
         send_system(r, codec_out_slice(&subject), slice_str(reply), SLICE_LIT("{\"state\":true}"));
-    free(subject.ptr);
 }
 
 static void request_terms(void *ctx, bool new_inbox)

@@ -507,8 +507,7 @@ static bool read_chunk(struct internal_sub *box, const struct internal_msg *l)
         buf_u32(&r->waiting.replies, (uint32_t)l->reply.len);
         buf_slice(&r->waiting.replies, l->reply);
     }
-    if (r->waiting.data.failed || r->waiting.replies.failed || !codec_out_ok(&r->last_reply)) {
-        r->last_reply.len = 0;
+    if (r->waiting.data.failed || r->waiting.replies.failed) {
         abort_restore(r, "is out of memory", false);
     } else if (!r->busy) {
         begin_job(r);
@@ -593,7 +592,7 @@ static bool prepare(struct js_restore *r, const struct js_task *t)
                                  .admit = admit,
                                  .ctx = r};
     s->options.store.keys.info = r->account->account->name;
-    if (!codec_out_ok(&s->meta) || !codec_out_ok(&r->client))
+    if (!codec_out_ok(&s->meta))
         return false;
     prepare_tier(r);
     return !s->assigned || set_marks(r);
@@ -607,8 +606,8 @@ static struct js_restore *make(struct js_node *n, struct js_account *a, const st
     r->account = a;
     r->report = fn;
     r->start = t->created;
-    r->client = js_out();
-    r->last_reply = js_out();
+    r->client = MUST_OUT;
+    r->last_reply = MUST_OUT;
     r->unpacker.meta = js_out();
     codec_out_put(&r->client, t->client);
     snprintf(r->name, sizeof r->name, "%.*s", LOG_SLICE(t->stream));

@@ -3,11 +3,11 @@
 
 #include "store/msg_ttl.h"
 
-/* Marks the skipped sequences first..last as deleted, unless the block has no messages. Returns false on
- * allocation failure. */
-static bool delete_gap(struct block *b, uint64_t first, uint64_t last)
+/* Marks the skipped sequences first..last as deleted, unless the block has no messages. */
+static void delete_gap(struct block *b, uint64_t first, uint64_t last)
 {
-    return b->msgs == 0 || first > last || seqset_insert_range(&b->deleted, first, last);
+    if (b->msgs > 0)
+        seqset_insert_range(&b->deleted, first, last);
 }
 
 static void count_message(struct file_store *fs, struct block *b, uint64_t seq, int64_t ts, uint64_t size)
@@ -43,7 +43,8 @@ static enum store_rc prepare_append(struct file_store *fs, const struct store_ap
     if (rc != STORE_OK)
         return rc;
     struct block *b = *out;
-    if (!delete_gap(b, b->last + 1, seq - 1) || !image_add_offset(b->image, (uint32_t)b->image->len, seq))
+    delete_gap(b, b->last + 1, seq - 1);
+    if (!image_add_offset(b->image, (uint32_t)b->image->len, seq))
         return STORE_NO_MEMORY;
     bool ok = fs->subjects == NULL || a->subject.len == 0 ||
               subject_index_add_listed(fs->subjects, a->subject, seq, fs_history_list_max(fs)) != NULL;
@@ -150,10 +151,10 @@ enum store_rc fs_skip(struct store *s, uint64_t first, uint64_t count, bool came
             return rc;
     }
     enum store_rc rc = fs_room(fs, RECORD_MIN, &b);
-    if (rc == STORE_OK && !delete_gap(b, b->last + 1, last))
-        rc = STORE_NO_MEMORY;
-    if (rc == STORE_OK)
-        rc = fs_append_mark(fs, RECORD_ERASED, last, ts, &b); /* fs_room has reserved the space. */
+    if (rc != STORE_OK)
+        return rc;
+    delete_gap(b, b->last + 1, last);
+    rc = fs_append_mark(fs, RECORD_ERASED, last, ts, &b); /* fs_room has reserved the space. */
     if (rc != STORE_OK)
         return rc;
     b->last = last;

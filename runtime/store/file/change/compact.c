@@ -110,9 +110,8 @@ enum store_rc block_compact(struct block *b)
     const slice plain = slice_make(m->buf->bytes, m->len);
     struct needed_tombstones needed;
     struct kept kept = {0};
-    rc = fs_find_needed_in(b, plain, &needed);
-    if (rc == STORE_OK)
-        rc = keep_records(b, plain, &needed, &kept);
+    fs_find_needed_in(b, plain, &needed);
+    rc = keep_records(b, plain, &needed, &kept);
     if (rc == STORE_OK)
         rc = rewrite_with_kept_records(b, &kept, NULL);
     seqset_free(&needed.seqs);
@@ -174,7 +173,8 @@ static enum store_rc run_compaction(struct block_job *j)
         return rc;
     if (!j->learned.tombs_known)
         tombstones_learn(&j->learned, buf_view(&c->plain));
-    return tombstones_collect(buf_view(&c->plain), &c->tombstones) ? STORE_OK : STORE_NO_MEMORY;
+    tombstones_collect(buf_view(&c->plain), &c->tombstones);
+    return STORE_OK;
 }
 
 static bool prepare_second_run(struct block_job *j)
@@ -187,12 +187,11 @@ static bool prepare_second_run(struct block_job *j)
     j->learned.msgs = b->msgs;
     j->learned.first = b->first;
     j->learned.last = b->last;
-    if (!j->file.compressed && j->learned.raw != b->raw)
-        j->rc = STORE_CORRUPT;
-    else if (!seqset_union(&j->learned.deleted, &b->deleted))
-        j->rc = STORE_NO_MEMORY;
-    else
-        j->rc = fs_find_needed(b, &c->tombstones, &c->needed);
+    j->rc = !j->file.compressed && j->learned.raw != b->raw ? STORE_CORRUPT : STORE_OK;
+    if (j->rc == STORE_OK) {
+        seqset_union(&j->learned.deleted, &b->deleted);
+        fs_find_needed(b, &c->tombstones, &c->needed);
+    }
     j->mark = fs_has_unrecorded(j->fs) ? UINT64_MAX : j->fs->written;
     if (j->rc == STORE_OK && b->msgs > 0)
         block_job_open_staged(j);

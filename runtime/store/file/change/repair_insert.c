@@ -174,16 +174,16 @@ static enum store_rc drop_later_tombstones(struct file_store *fs, const struct b
 
 /* ---- counts ---- */
 
-static bool count_in_block(struct block *b, const struct store_msg *m)
+static void count_in_block(struct block *b, const struct store_msg *m)
 {
-    bool ok = true;
     if (b->msgs == 0) {
         seqset_clear(&b->deleted);
-        ok = m->seq >= b->last || seqset_insert_range(&b->deleted, m->seq + 1, b->last);
+        if (m->seq < b->last)
+            seqset_insert_range(&b->deleted, m->seq + 1, b->last);
     } else if (m->seq + 1 < b->first) {
-        ok = seqset_insert_range(&b->deleted, m->seq + 1, b->first - 1);
+        seqset_insert_range(&b->deleted, m->seq + 1, b->first - 1);
     } else if (m->seq > b->last + 1) {
-        ok = seqset_insert_range(&b->deleted, b->last + 1, m->seq - 1);
+        seqset_insert_range(&b->deleted, b->last + 1, m->seq - 1);
     }
     seqset_remove(&b->deleted, m->seq);
     if (b->msgs == 0 || m->seq < b->first) {
@@ -200,7 +200,6 @@ static bool count_in_block(struct block *b, const struct store_msg *m)
     b->bytes += size_of(m);
     b->ttls += msg_ttl(m->hdr) != 0;
     b->schedules += msg_has_schedule(m->hdr);
-    return ok;
 }
 
 /* Adds a restored message to the subject index. Its subject's first and last are corrected even if the
@@ -239,7 +238,9 @@ static bool count_batch(struct block *b, const struct batch *batch)
         if (counted)
             continue;
         int64_t ttl = fs->limits.allow_ttl ? msg_ttl(m->hdr) : 0;
-        ok = ok && count_in_block(b, m) && (ttl <= 0 || ttl_add(fs, msg_expires(m->ts, ttl), m->seq));
+        if (ok)
+            count_in_block(b, m);
+        ok = ok && (ttl <= 0 || ttl_add(fs, msg_expires(m->ts, ttl), m->seq));
         msgs++;
         bytes += size_of(m);
     }

@@ -13,6 +13,7 @@
 #include "store/file/recovery/recovery.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 #include "store/file/load/salvage.h"
 #include "store/msg_ttl.h"
 
@@ -149,8 +150,8 @@ static enum store_rc take_sequence(struct rebuild *rb, struct block *b, const st
     bool message = r->kind == RECORD_MESSAGE;
     if (r->seq <= b->last || r->seq <= rb->floor)
         return STORE_OK; /* does not rise: legacy erased, or what a newer record has replaced */
-    if (b->msgs > 0 && b->last + 1 < r->seq && !seqset_insert_range(&b->deleted, b->last + 1, r->seq - 1))
-        return STORE_NO_MEMORY;
+    if (b->msgs > 0)
+        seqset_insert_range(&b->deleted, b->last + 1, r->seq - 1);
     if (message && rb->follows_list && b->last == 0 && r->seq > rb->floor + 1 && !was_damaged(rb, b))
         inventory_note_gap(rb->fs, rb->floor + 1, r->seq - 1);
     if (message && b->base == 0)
@@ -381,7 +382,8 @@ static enum store_rc add_range(void *ctx, uint64_t first, uint64_t last)
     if (first < r->first || first > last || last > r->last || last - first >= r->left)
         return STORE_CORRUPT;
     r->left -= last - first + 1;
-    return seqset_insert_range(r->set, first, last) ? STORE_OK : STORE_NO_MEMORY;
+    seqset_insert_range(r->set, first, last);
+    return STORE_OK;
 }
 
 /* Tombstones that are collected before a failure have passed their checksum, and so the block has them too.
@@ -585,10 +587,8 @@ enum store_rc fs_add_unlisted(struct file_store *fs, const struct block_numbers 
     size_t listed = fs->block_count, at = 0, count = 0;
     if (n->count == listed)
         return STORE_OK;
-    struct block **all = malloc((listed + n->count) * sizeof(struct block *));
+    struct block **all = must_malloc((listed + n->count) * sizeof(struct block *));
     uint64_t last = fs->first > 0 ? fs->first - 1 : 0;
-    if (all == NULL)
-        return STORE_NO_MEMORY;
     for (size_t i = 0; i < n->count; i++) {
         while (at < listed && fs->blocks[at]->index <= n->numbers[i]) {
             last = fs->blocks[at]->last > last ? fs->blocks[at]->last : last;

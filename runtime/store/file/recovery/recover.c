@@ -2,6 +2,7 @@
 #include "store/file/recovery/recovery.h"
 
 #include "base/array.h"
+#include "base/must.h"
 #include "store/file/load/doubt.h"
 #include "store/file/write/notes.h"
 #include "store/file/load/salvage.h"
@@ -15,18 +16,15 @@
 #define RECOVER_MAX 8 /* times that a recovery begins again, should each read find other damage */
 
 /* Collects the numbers of the block files in a listing, in block_number_compare order. */
-static enum store_rc blocks_of(const struct files_list *l, struct block_numbers *out)
+static void blocks_of(const struct files_list *l, struct block_numbers *out)
 {
-    *out = (struct block_numbers){.numbers = malloc((l->count + 1) * sizeof out->numbers[0])};
-    if (out->numbers == NULL)
-        return STORE_NO_MEMORY;
+    *out = (struct block_numbers){.numbers = must_malloc((l->count + 1) * sizeof out->numbers[0])};
     for (size_t i = 0; i < l->count; i++) {
         uint32_t n = l->is_dir[i] ? 0 : fs_block_number(l->names[i], ".blk");
         if (n != 0)
             out->numbers[out->count++] = n;
     }
     qsort(out->numbers, out->count, sizeof out->numbers[0], block_number_compare);
-    return STORE_OK;
 }
 
 /* The numbers of the block files, block_number_compare. */
@@ -36,7 +34,7 @@ enum store_rc fs_list_blocks(struct file_store *fs, struct block_numbers *out)
     *out = (struct block_numbers){0};
     enum store_rc rc = files_list_dir(fs->host.disk, fs->msgs, &l);
     if (rc == STORE_OK)
-        rc = blocks_of(&l, out);
+        blocks_of(&l, out);
     files_free_list(&l);
     return rc;
 }
@@ -154,7 +152,7 @@ static enum store_rc survey_folder(struct file_store *fs, bool starting, struct 
     if (rc == STORE_OK && starting)
         rc = doubt_renew_marked(fs, &l);
     if (rc == STORE_OK)
-        rc = blocks_of(&l, out);
+        blocks_of(&l, out);
     if (rc == STORE_OK && (rc = fs_survey_summaries(fs, &l, out)) != STORE_OK)
         free(out->numbers);
     files_free_list(&l);

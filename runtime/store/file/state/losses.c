@@ -16,7 +16,6 @@ static void make_room(struct lost_list *l)
 
 static void push_range(struct lost_list *l, struct store_lost what)
 {
-    /* On allocation failure the range is dropped. The list only serves reports and repairs. */
     make_room(l);
     l->ranges[l->count++] = what;
 }

@@ -202,7 +202,7 @@ static enum store_rc has_same_history(struct file_store *fs, bool *same)
     return rc == STORE_NOT_FOUND ? STORE_OK : rc;
 }
 
-static bool add_removals_within_blocks(const struct file_store *fs, struct seqset *removed)
+static void add_removals_within_blocks(const struct file_store *fs, struct seqset *removed)
 {
     struct removed_cursor c = removed_list_begin(&fs->inherited.list);
     bool more = removed_list_next(&c);
@@ -211,13 +211,11 @@ static bool add_removals_within_blocks(const struct file_store *fs, struct seqse
         for (; more && b->msgs > 0 && c.range.first <= b->last; more = removed_list_next(&c)) {
             uint64_t first = c.range.first > b->first ? c.range.first : b->first;
             uint64_t last = c.range.last < b->last ? c.range.last : b->last;
-            if (first <= last && !seqset_insert_range(removed, first, last))
-                return false;
+            seqset_insert_range(removed, first, last);
             if (c.range.last > b->last)
                 break;
         }
     }
-    return true;
 }
 
 /* The removals of index.db are accepted only if it is not ahead of the blocks. Otherwise it may have removed
@@ -230,7 +228,9 @@ enum store_rc inherited_apply(struct file_store *fs, uint64_t highest, struct se
         h->offered.last > 0 && h->offered_last <= highest ? has_same_history(fs, &same) : STORE_OK;
     if (same)
         inherited_accept(fs);
-    return rc == STORE_OK && !add_removals_within_blocks(fs, removed) ? STORE_NO_MEMORY : rc;
+    if (rc == STORE_OK)
+        add_removals_within_blocks(fs, removed);
+    return rc;
 }
 
 enum store_rc inherited_settle(struct file_store *fs)

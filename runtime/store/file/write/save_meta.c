@@ -1,5 +1,6 @@
 /* Writes meta.inf after the records that precede it. If the owner cannot wait, a job does so while the
  * appends continue. */
+#include "base/must.h"
 #include "store/file/write/write.h"
 #include "store/meta_file.h"
 
@@ -46,9 +47,7 @@ void fs_abandon_meta(struct file_store *fs)
 static enum store_rc begin_meta_save(struct file_store *fs, slice meta)
 {
     size_t size = strlen(fs->dir) + 1;
-    struct meta_save *m = fs->meta_save = malloc(sizeof *m + size);
-    if (m == NULL)
-        return STORE_NO_MEMORY;
+    struct meta_save *m = fs->meta_save = must_malloc(sizeof *m + size);
     *m = (struct meta_save){.fs = fs, .mark = fs->written, .generation = fs->generation};
     m->job = (struct storage_job){.dir = memcpy(m->dir, fs->dir, size), .sync = true, .done = on_saved};
     fs_add_meta(fs, &m->job.edits, meta);

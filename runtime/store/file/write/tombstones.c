@@ -47,7 +47,7 @@ enum store_rc fs_tombstone(struct file_store *fs, uint64_t seq, int64_t ts)
 
 /* ---- the tombstones that are still needed ---- */
 
-bool tombstones_collect(slice plain, struct seqset *all)
+void tombstones_collect(slice plain, struct seqset *all)
 {
     struct record r;
     uint64_t own = UINT64_MAX;
@@ -59,34 +59,30 @@ bool tombstones_collect(slice plain, struct seqset *all)
     }
     if (own != UINT64_MAX)
         seqset_remove_above(all, own - 1);
-    return true;
 }
 
 /* Adds to `needed` the sequences of `all` for which the block's file may hold a message record. */
-static bool add_held(const struct block *b, const struct seqset *all, struct seqset *needed)
+static void add_held(const struct block *b, const struct seqset *all, struct seqset *needed)
 {
     uint64_t highest = b->msgs > 0 ? b->last : b->tombs_known ? b->top : UINT64_MAX;
-    return seqset_union_part(needed, all, b->base, highest, b->kept.count > 0 ? &b->kept : NULL);
+    seqset_union_part(needed, all, b->base, highest, b->kept.count > 0 ? &b->kept : NULL);
 }
 
-enum store_rc fs_find_needed(const struct block *b, const struct seqset *all, struct needed_tombstones *out)
+void fs_find_needed(const struct block *b, const struct seqset *all, struct needed_tombstones *out)
 {
-    bool ok = true;
     *out = (struct needed_tombstones){.oldest = fs_oldest_record(b)};
     if (fs_awaits_files(b->fs))
-        ok = seqset_union_part(&out->seqs, all, 1, b->fs->repair.files.last, NULL);
-    for (size_t i = 0; ok && all->count > 0 && b->fs->blocks[i] != b; i++)
-        ok = add_held(b->fs->blocks[i], all, &out->seqs);
-    return ok ? STORE_OK : STORE_NO_MEMORY;
+        seqset_union_part(&out->seqs, all, 1, b->fs->repair.files.last, NULL);
+    for (size_t i = 0; all->count > 0 && b->fs->blocks[i] != b; i++)
+        add_held(b->fs->blocks[i], all, &out->seqs);
 }
 
-enum store_rc fs_find_needed_in(const struct block *b, slice plain, struct needed_tombstones *out)
+void fs_find_needed_in(const struct block *b, slice plain, struct needed_tombstones *out)
 {
     struct seqset all = {0};
-    *out = (struct needed_tombstones){0};
-    enum store_rc rc = tombstones_collect(plain, &all) ? fs_find_needed(b, &all, out) : STORE_NO_MEMORY;
+    tombstones_collect(plain, &all);
+    fs_find_needed(b, &all, out);
     seqset_free(&all);
-    return rc;
 }
 
 bool tombstone_is_needed(const struct needed_tombstones *n, const struct record *r)
@@ -104,7 +100,7 @@ static enum store_rc list_needed(struct block *b, struct byte_buf *list)
     struct record r;
     enum store_rc rc = block_load(b, &m);
     if (rc == STORE_OK)
-        rc = fs_find_needed_in(b, slice_make(m->buf->bytes, m->len), &needed);
+        fs_find_needed_in(b, slice_make(m->buf->bytes, m->len), &needed);
     for (size_t at = 0; rc == STORE_OK && record_peek(m->buf->bytes + at, m->len - at, &r) == RECORD_GOOD;
          at += r.size) {
         if (tombstone_is_needed(&needed, &r))

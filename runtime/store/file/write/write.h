@@ -69,13 +69,12 @@ enum store_rc fs_tombstone(struct file_store *, uint64_t seq, int64_t ts);
 /* Writes the records for the removals that are not recorded yet: one floor (a tombstone for all sequences up
  * to its own) and single tombstones. After a failure the rest stays unrecorded. */
 enum store_rc fs_record_removals(struct file_store *);
-/* [any thread] Adds the sequences of older blocks that the tombstones in a block's content name. Returns
- * false when out of memory. */
-bool tombstones_collect(slice plain, struct seqset *all);
+/* [any thread] Adds the sequences of older blocks that the tombstones in a block's content name. */
+void tombstones_collect(slice plain, struct seqset *all);
 /* These find the tombstones that are still needed, among `all` or in the block's whole content. The caller
- * frees out->seqs in any case. */
-enum store_rc fs_find_needed(const struct block *, const struct seqset *all, struct needed_tombstones *out);
-enum store_rc fs_find_needed_in(const struct block *, slice plain, struct needed_tombstones *out);
+ * frees out->seqs. */
+void fs_find_needed(const struct block *, const struct seqset *all, struct needed_tombstones *out);
+void fs_find_needed_in(const struct block *, slice plain, struct needed_tombstones *out);
 bool tombstone_is_needed(const struct needed_tombstones *, const struct record *);
 /* Copies the block's needed tombstones to the end of the stream, so that its file can be deleted. If they
  * take more than `most` bytes, only sets the block's tomb_bytes. */

@@ -179,7 +179,7 @@ static void send_burst(struct client *c)
     } else {
         codec_out_put(&c->wire.out, slice_first(c->block, (size_t)n * run.frame_size));
     }
-    if (run.t->keys + run.t->number_count > 0 && codec_out_ok(&c->wire.out))
+    if (run.t->keys + run.t->number_count > 0)
         number_frames(c, c->wire.out.ptr + at, n);
     if (run.t->kind == TRAFFIC_PUBLISH)
         wire_ping(&c->wire);

@@ -6,27 +6,19 @@
 
 enum { READ_SIZE = 256 << 10, MESSAGE_MAX = 128 << 20 };
 
-static uint8_t *room(struct codec_out *out, size_t size)
-{
-    uint8_t *at = codec_out_room(out, size);
-    if (at == NULL)
-        cli_fail(CLI_FAILED, "out of memory");
-    return at;
-}
-
 static void put_event(struct codec_out *out, const struct codec_client_event *e)
 {
     size_t size = codec_client_encode(e, NULL, 0);
     if (size == 0)
         cli_fail(CLI_FAILED, "a subject is not valid");
-    codec_client_encode(e, room(out, size), size);
+    codec_client_encode(e, codec_out_room(out, size), size);
 }
 
 void wire_open(struct wire *w)
 {
-    *w = (struct wire){.in = js_out(), .out = js_out()};
+    *w = (struct wire){.in = MUST_OUT, .out = MUST_OUT};
     slice early = connection_open_another(&w->socket);
-    memcpy(room(&w->in, early.len + 1), slice_ptr(early), early.len);
+    memcpy(codec_out_room(&w->in, early.len + 1), slice_ptr(early), early.len);
     w->in.len = early.len;
 }
 
@@ -63,8 +55,6 @@ void wire_ping(struct wire *w)
 
 void wire_write(struct wire *w)
 {
-    if (!codec_out_ok(&w->out))
-        cli_fail(CLI_FAILED, "out of memory");
     while (w->written < w->out.len) {
         ssize_t n = cli_socket_try_write(&w->socket, slice_from(codec_out_slice(&w->out), w->written));
         if (n < 0)
@@ -132,7 +122,7 @@ void wire_read(struct wire *w)
 {
     do {
         size_t kept = w->in.len;
-        ssize_t n = cli_socket_try_read(&w->socket, room(&w->in, READ_SIZE), READ_SIZE);
+        ssize_t n = cli_socket_try_read(&w->socket, codec_out_room(&w->in, READ_SIZE), READ_SIZE);
         if (n < 0)
             cli_fail(CLI_UNREACHABLE, "%s", w->socket.error);
         slice rest = take_events(w, slice_make(w->in.ptr, kept + (size_t)n));

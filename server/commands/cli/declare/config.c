@@ -111,9 +111,8 @@ slice config_inherit(slice stream, slice consumer)
     struct stream_config s;
     struct consumer_config c = {.memory = NULL};
     struct codec_json_pair *merged = NULL;
-    if (stream_config_read(stream, false, &s, &unused) &&
-        consumer_config_read(consumer, false, &c, &unused) && !consumer_settings_inherit(&c, &s, &merged))
-        cli_fail(CLI_FAILED, "out of memory");
+    if (stream_config_read(stream, false, &s, &unused) && consumer_config_read(consumer, false, &c, &unused))
+        merged = consumer_settings_inherit(&c, &s);
     if (merged != NULL) {
         struct json_list all = json_list_new();
         for (size_t i = 0; i < c.metadata.count; i++)

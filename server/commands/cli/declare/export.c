@@ -95,8 +95,6 @@ static void append(struct codec_out *members, const char *key, slice value)
     codec_out_put(members,
                   cli_format("%s%.*s:", members->len > 0 ? "," : "", CLI_S(json_of_text(slice_str(key)))));
     codec_out_put(members, value);
-    if (!codec_out_ok(members))
-        cli_fail(CLI_FAILED, "out of memory");
 }
 
 /* Returns the JSON object of the buffered members, or an empty slice if there are none, and resets the
@@ -105,7 +103,7 @@ static slice take_object(struct codec_out *members)
 {
     slice object = members->len > 0 ? cli_format("{%.*s}", CLI_S(codec_out_slice(members))) : SLICE_EMPTY;
     free(members->ptr);
-    *members = js_out();
+    *members = MUST_OUT;
     return object;
 }
 
@@ -187,7 +185,7 @@ void run_export(void)
 {
     slice all = SLICE_LIT("{}");
     for (size_t kind = 0; kind <= ITEM_CONSUMER; kind++)
-        blocks[kind] = js_out();
+        blocks[kind] = MUST_OUT;
     const struct listed *streams = sorted(item_infos(NULL), "name");
     struct json_list listed_sizes = json_list_new();
     for (const struct listed *s = streams; s->name.len > 0; s++)

@@ -48,8 +48,7 @@ static const slice *find(struct owned_subjects *set, slice subject, subject_rela
     if (set->index.count == 0) {
         struct overlap_index built;
         const slice **sorted = cli_alloc(count * sizeof(const slice *));
-        if (!overlap_index_init(&built, subjects_of(set), count))
-            cli_fail(CLI_FAILED, "out of memory");
+        overlap_index_init(&built, subjects_of(set), count);
         set->index =
             (struct overlap_index){memcpy(sorted, built.sorted, count * sizeof(const slice *)), count};
         overlap_index_free(&built);

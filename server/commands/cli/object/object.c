@@ -1,4 +1,5 @@
 /* midge object: the table of commands, and those that move no data. */
+#include "base/must.h"
 #include "base/time_text.h"
 #include "server/commands/cli/adopt.h"
 #include "server/commands/cli/api.h"
@@ -48,9 +49,7 @@ static struct {
 static bool collect(void *, const struct nats_message *m, const struct codec_ack_reply *place)
 {
     slice record = record_of(m, place), name = json_get_text(record, "name");
-    struct listed *l = malloc(sizeof *l + name.len + record.len);
-    if (l == NULL)
-        cli_fail(CLI_FAILED, "out of memory");
+    struct listed *l = must_malloc(sizeof *l + name.len + record.len);
     l->next = listing.last;
     l->order = listing.count++;
     l->name = slice_make(memcpy(l->bytes, slice_ptr(name), name.len), name.len);

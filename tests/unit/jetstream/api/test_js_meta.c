@@ -62,7 +62,6 @@ static void test_claims(void)
         CU_ASSERT_EQUAL(clash, clash_by_hand(owners, in, o));
         clashes += clash;
         if (!clash || below(&seed, 8) == 0) { /* what was loaded may overlap */
-            CU_ASSERT_TRUE_FATAL(subject_owners_reserve(&subject_owners, o->subjects.count));
             subject_owners_add(&subject_owners, &o->subjects, o);
             in[i] = true;
         }

@@ -54,7 +54,7 @@ static void test_overlap_index_agrees_with_comparing_each(void)
         subject_relation relation = round % 2 == 0 ? codec_subject_collide : codec_subject_subset;
         for (size_t i = 0; i < COUNT; i++)
             l.subjects[i] = random_subject(l.texts[i], &seed);
-        CU_ASSERT_FATAL(overlap_index_init(&set, l.subjects, COUNT));
+        overlap_index_init(&set, l.subjects, COUNT);
         for (size_t i = 0; i < COUNT; i++) {
             bool related = false;
             for (size_t j = 0; j < COUNT; j++)
