@@ -9,7 +9,7 @@
 #include "server/commands/cli/commands.h"
 
 /* A process has one connection, whose private state each input must reset. */
-#include "server/commands/cli/connection.c" /* NOLINT(bugprone-suspicious-include) */
+#include "server/commands/cli/connection.c"
 
 #include <fcntl.h>
 #include <setjmp.h>
@@ -69,7 +69,6 @@ static slice take_step(void)
     return step;
 }
 
-/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 #define WRAPPED(name) extern __typeof__(name) __wrap_##name, __real_##name
 WRAPPED(settings_get);
 WRAPPED(cli_now);
@@ -176,7 +175,6 @@ ssize_t __wrap_cli_socket_read(struct cli_socket *s, void *buf, size_t size)
     buf_free(&bytes);
     return (ssize_t)given.len;
 }
-/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 
 static void run_command(slice line)
 {

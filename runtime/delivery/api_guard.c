@@ -52,7 +52,7 @@ static bool has_passed_export(const struct import_step *s, const struct service_
     return s != NULL;
 }
 
-/* NOLINTNEXTLINE(misc-no-recursion): DELIVERY_DEPTH_MAX bounds it. */
+/* DELIVERY_DEPTH_MAX bounds the recursion. */
 static bool import_never_leads_to_goal(const struct arrival *at, const struct sub *sub, slice subject)
 {
     struct delivery *d = at->delivery;
@@ -67,7 +67,6 @@ static bool import_never_leads_to_goal(const struct arrival *at, const struct su
                                        im->exporter, there);
 }
 
-/* NOLINTNEXTLINE(misc-no-recursion) */
 static bool mapping_never_leads_to_goal(void *arrival, slice subject)
 {
     const struct arrival *at = arrival;
@@ -87,7 +86,6 @@ static bool mapping_never_leads_to_goal(void *arrival, slice subject)
     return stays;
 }
 
-/* NOLINTNEXTLINE(misc-no-recursion) */
 static bool subject_never_leads_to_goal(struct arrival *at, const struct share *share, slice subject)
 {
     bool is_mapped = share != NULL && share->mappings != NULL &&

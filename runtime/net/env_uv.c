@@ -949,7 +949,7 @@ static uint64_t resident_bytes(void)
     FILE *f = fopen("/proc/self/statm", "re");
     if (f == NULL)
         return 0;
-    if (fscanf(f, "%llu %llu", &size, &resident) != 2) /* NOLINT(cert-err34-c): the kernel's own numbers */
+    if (fscanf(f, "%llu %llu", &size, &resident) != 2)
         resident = 0;
     fclose(f);
     return resident * (uint64_t)sysconf(_SC_PAGESIZE);

@@ -218,7 +218,7 @@ static bool dir_remove(struct bucket *b, const char *key, struct bucket_error *e
     return true;
 }
 
-/* BUCKET_KEY_MAX bounds the depth. NOLINTNEXTLINE(misc-no-recursion) */
+/* BUCKET_KEY_MAX bounds the depth. */
 static bool dir_list(struct bucket *b, const char *prefix, bucket_key_fn fn, void *ctx,
                      struct bucket_error *e)
 {

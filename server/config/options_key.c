@@ -67,7 +67,7 @@ static void store_default(const struct opt_key *key, void *field, bool before_pa
     }
 }
 
-/* NOLINTNEXTLINE(misc-no-recursion): as deep as the constant tables are nested */
+/* The recursion is as deep as the constant tables are nested. */
 static void store_defaults(const struct opt_block *block, struct options *o, bool before_parsing)
 {
     for (const struct opt_key *key = block->keys; key < block->keys + block->count; key++) {
@@ -144,7 +144,7 @@ const char *opt_changed_field(const struct opt_block *block, const struct opt_ke
     return arena_failed(arena) ? "out of memory" : (const char *)text.ptr;
 }
 
-/* NOLINTNEXTLINE(misc-no-recursion): as deep as the constant tables are nested */
+/* The recursion is as deep as the constant tables are nested. */
 const char *opt_changed_key(const struct opt_block *block, const struct opt_block *skip,
                             const struct options *before, const struct options *after, struct arena *arena)
 {

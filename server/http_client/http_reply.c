@@ -128,7 +128,6 @@ size_t http_on_body(char *bytes, size_t size, size_t count, void *ctx)
 
 /* Limits the bytes that arrive between pieces of the body. libcurl would skip a chunk extension of any
  * length, and those bytes would count as progress. */
-/* NOLINTNEXTLINE(readability-non-const-parameter): libcurl defines the signature. */
 int http_on_traffic(CURL *, curl_infotype type, char *, size_t len, void *ctx)
 {
     struct http_transfer *t = ctx;

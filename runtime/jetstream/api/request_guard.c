@@ -189,7 +189,7 @@ static bool filters_leave_out(const struct holdings *h, slice held, bool is_vagu
 
 static bool holds_nothing_denied(struct holdings, const struct stream_source *);
 
-/* NOLINTNEXTLINE(misc-no-recursion): ORIGINS_DEEP bounds it. */
+/* ORIGINS_DEEP bounds the recursion. */
 static bool brings_nothing_denied(void *holdings, const struct effect *e)
 {
     char room[512];
@@ -205,7 +205,6 @@ static bool brings_nothing_denied(void *holdings, const struct effect *e)
 }
 
 /* A stream that this server cannot see may hold any subject. */
-/* NOLINTNEXTLINE(misc-no-recursion) */
 static bool holds_nothing_denied(struct holdings h, const struct stream_source *o)
 {
     struct judge *j = h.judge;

@@ -174,7 +174,7 @@ static bool is_recorded(const struct walk *w, const char *dir)
 
 /* Adds `dir`, which is empty for the root, if it has a part, and the accounts below it. A directory of the
  * root that cannot be listed counts too, so that the caller meets the error again.
- * NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it. */
+ * DEPTH_MAX bounds the recursion. */
 static void walk_dir(struct walk *w, const char *dir, unsigned depth)
 {
     char path[DISK_PATH_MAX];

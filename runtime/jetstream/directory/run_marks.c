@@ -173,7 +173,7 @@ struct listing {
 
 static enum store_rc walk_dir(struct walk *w, const char *dir, unsigned depth);
 
-/* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it. */
+/* DEPTH_MAX bounds the recursion. */
 static enum store_rc walk_entries(struct walk *w, struct listing *l)
 {
     char full[DISK_PATH_MAX], path[DISK_PATH_MAX];
@@ -213,7 +213,7 @@ static void *walk_share(void *listing)
     return NULL;
 }
 
-/* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it. */
+/* DEPTH_MAX bounds the recursion. */
 static enum store_rc walk_dir(struct walk *w, const char *dir, unsigned depth)
 {
     char full[DISK_PATH_MAX];

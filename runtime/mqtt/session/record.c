@@ -706,7 +706,6 @@ const char *mqtt_record_read(struct mqtt_session *s, slice json)
     return wrong;
 }
 
-/* NOLINTNEXTLINE(readability-non-const-parameter): it is a member_reader */
 static bool note_stored_filter(struct record *r, uint8_t *key, size_t len, slice qos)
 {
     slice subject = slice_make(key, len);
@@ -739,7 +738,6 @@ bool mqtt_record_owner(const struct client *c, struct mqtt_lifecycle *lifecycle)
     return login_record_digests(c, &lifecycle->user, &lifecycle->reader);
 }
 
-/* NOLINTNEXTLINE(readability-non-const-parameter): it is a member_reader */
 static bool may_read_filter(struct record *r, uint8_t *key, size_t len, slice)
 {
     slice subject = slice_make(key, len), group = mqtt_take_group(&subject);

@@ -11,7 +11,7 @@ static bool is_text(enum remark_kind kind)
 
 static uint8_t *text_of(enum remark_kind kind, const struct seqmap_entry *e)
 {
-    return is_text(kind) ? (uint8_t *)(uintptr_t)e->a : NULL; /* NOLINT(performance-no-int-to-ptr) */
+    return is_text(kind) ? (uint8_t *)(uintptr_t)e->a : NULL;
 }
 
 const struct seqmap *remarks_of(const struct remarks *t, enum remark_kind kind)

@@ -428,7 +428,7 @@ static int rename_folder(struct overlay *o, const char *from, const char *to)
     return rc;
 }
 
-/* NOLINTNEXTLINE(misc-no-recursion): as deep as the folders of a stream, which is two */
+/* The recursion is as deep as the folders of a stream, which is two. */
 static int overlay_rename(struct disk *d, const char *from, const char *to)
 {
     struct disk_stat st;

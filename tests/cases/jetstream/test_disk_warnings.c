@@ -150,7 +150,6 @@ static void a_cut_end_of_the_last_block_is_reported_after_some_minutes(void)
 #define TIER   "tier { url: \"file:///tier\" }"
 #define TIERED ",\"metadata\":{\"midge.tier.local_bytes\":\"0\",\"midge.tier.upload_interval\":\"200ms\"}"
 
-/* NOLINTNEXTLINE(misc-no-recursion) */
 static bool tree_has(unsigned server, const char *dir, const char *text)
 {
     char path[DISK_PATH_MAX];

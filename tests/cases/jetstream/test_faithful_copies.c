@@ -345,7 +345,6 @@ static unsigned replies_with(const char *subject, const char *body, const char *
     return count;
 }
 
-// NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker chooses these names
 struct sourcing *__real_sourcing_new(const struct sourcing_options *, int64_t now);
 struct sourcing *__wrap_sourcing_new(const struct sourcing_options *, int64_t now);
 
@@ -356,7 +355,6 @@ struct sourcing *__wrap_sourcing_new(const struct sourcing_options *options, int
     elsewhere.cluster = SLICE_LIT("elsewhere");
     return __real_sourcing_new(&elsewhere, now);
 }
-// NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
 
 ON_BOTH(a_mirror_serves_nothing_that_its_origin_has_removed)
 {

@@ -175,7 +175,7 @@ static void a_power_cut_after_a_delete_sets_nothing_aside(void)
 
 /* ---- files that nobody has synced ---- */
 
-/* Copies as cp does, without an fsync. NOLINTNEXTLINE(misc-no-recursion) */
+/* Copies as cp does, without an fsync. */
 static void copy_unsynced(const char *from, const char *to)
 {
     char source[DISK_PATH_MAX], target[DISK_PATH_MAX];

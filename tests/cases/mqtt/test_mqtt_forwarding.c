@@ -127,7 +127,6 @@ static void a_queue_for_an_absent_domain_gives_way_to_the_site(void)
 static uint64_t pretended_bytes;
 static unsigned pretences;
 
-// NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker chooses these names
 enum store_rc __real_queue_trim(struct queues *, struct queue *);
 enum store_rc __wrap_queue_trim(struct queues *, struct queue *);
 
@@ -140,7 +139,6 @@ enum store_rc __wrap_queue_trim(struct queues *t, struct queue *q)
     q->listed_bytes -= more;
     return rc;
 }
-// NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
 
 static void a_forwarding_queue_has_no_limit_of_its_own(void)
 {

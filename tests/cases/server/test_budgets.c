@@ -27,7 +27,6 @@ static int64_t measure(void *ctx, bool reclaim)
     return size;
 }
 
-// NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker chooses these names
 struct sim_env *__real_sim_env_new(struct sim_host *, struct disk *);
 struct sim_env *__wrap_sim_env_new(struct sim_host *, struct disk *);
 
@@ -40,7 +39,6 @@ struct sim_env *__wrap_sim_env_new(struct sim_host *host, struct disk *disk)
         sim_env_base(e)->memory = &budget;
     return e;
 }
-// NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
 
 static void open_limited(void)
 {

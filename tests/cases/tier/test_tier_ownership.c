@@ -85,7 +85,6 @@ static struct disk *disk_of(unsigned server)
     return sim_disk_base(sim_server_disk(r->servers[server]));
 }
 
-/* NOLINTNEXTLINE(misc-no-recursion) */
 static void copy_tree(const char *dir)
 {
     char path[DISK_PATH_MAX];

@@ -8,7 +8,6 @@
 
 static enum { NO_BUG, NOTHING_IS_HELD, EDITS_ARE_DROPPED } bug;
 
-/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
 __typeof__(storage_hold) __real_storage_hold, __wrap_storage_hold;
 __typeof__(storage_keep_held_edits) __real_storage_keep_held_edits, __wrap_storage_keep_held_edits;
 
@@ -21,7 +20,6 @@ int __wrap_storage_keep_held_edits(struct storage *st, const bool *counts, bool 
 {
     return bug == EDITS_ARE_DROPPED ? 0 : __real_storage_keep_held_edits(st, counts, has_skipped, before);
 }
-/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 
 static void nothing_is_lost(void)
 {

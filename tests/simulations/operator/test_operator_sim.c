@@ -9,7 +9,6 @@
 
 static enum { NO_BUG, ANY_SERVER_STARTS, SET_ASIDE_DELETES, ID_IS_FORGOTTEN, NOTHING_IS_ANNOUNCED } bug;
 
-/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
 __typeof__(owner_admits) __real_owner_admits, __wrap_owner_admits;
 __typeof__(set_aside) __real_set_aside, __wrap_set_aside;
 __typeof__(announcements_have_stream) __real_announcements_have_stream, __wrap_announcements_have_stream;
@@ -42,7 +41,6 @@ bool __wrap_announcements_have_stream(const struct announcements *all, slice acc
 {
     return bug != NOTHING_IS_ANNOUNCED && __real_announcements_have_stream(all, account, stream, now);
 }
-/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 
 static void nothing_is_lost(void)
 {

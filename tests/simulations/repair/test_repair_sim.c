@@ -18,7 +18,6 @@ static uint64_t block_size = REPAIR_BLOCK_SIZE;
 static struct cluster_rig rig;
 static bool present[MESSAGES + 2];
 
-// NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker chooses these names
 uint64_t __wrap_file_store_block_size(const struct file_store_sizing *);
 void __real_store_repair_status(struct store *, struct store_damage *);
 void __wrap_store_repair_status(struct store *, struct store_damage *);
@@ -47,7 +46,6 @@ size_t __wrap_store_repair_wanted(struct store *s, uint64_t from, bool whole_blo
     bool skipped = mistake == IGNORE_DAMAGE || (mistake == TRUST_AFTER_CRASH && !found.damaged);
     return skipped ? 0 : __real_store_repair_wanted(s, from, whole_blocks, out, max);
 }
-// NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
 
 static void damage_heals(void)
 {

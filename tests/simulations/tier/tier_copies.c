@@ -11,7 +11,7 @@
 
 /* ---- disks ---- */
 
-/* A directory is stored as a path that ends in a slash. NOLINTNEXTLINE(misc-no-recursion) */
+/* A directory is stored as a path that ends in a slash. */
 static void read_tree(struct disk *disk, const char *dir, struct byte_buf *out)
 {
     char path[DISK_PATH_MAX];

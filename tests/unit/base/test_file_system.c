@@ -8,7 +8,6 @@
 
 static bool is_read_only;
 
-// NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker chooses these names
 int __wrap_fstatvfs(int, struct statvfs *);
 int __wrap_fstatvfs64(int, struct statvfs *);
 
@@ -23,7 +22,6 @@ int __wrap_fstatvfs64(int fd, struct statvfs *st)
 {
     return __wrap_fstatvfs(fd, st);
 }
-// NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
 
 static void a_sync_fails_once_the_file_system_is_read_only(void)
 {

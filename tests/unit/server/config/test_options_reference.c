@@ -25,7 +25,6 @@ enum { BLOCKS_MAX = 64, TEXT_MAX = 512 };
 static const struct opt_block *blocks[BLOCKS_MAX];
 static size_t block_count;
 
-/* NOLINTNEXTLINE(misc-no-recursion) */
 static void collect(const struct opt_block *block)
 {
     for (size_t i = 0; i < block_count; i++) {
@@ -73,7 +72,7 @@ static void test_every_table_is_reached(void)
 {
     size_t tables = 0;
     char line[TEXT_MAX];
-    FILE *grep = popen("grep -rhF --include='*.c' 'OPT_KEYS(' server", "r"); /* NOLINT(cert-env33-c) */
+    FILE *grep = popen("grep -rhF --include='*.c' 'OPT_KEYS(' server", "r");
     CU_ASSERT_PTR_NOT_NULL_FATAL(grep);
     while (fgets(line, sizeof line, grep) != NULL)
         tables++;

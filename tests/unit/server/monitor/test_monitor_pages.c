@@ -79,9 +79,9 @@ static bool is_line(const char *line, char name[128])
 #define PROMTOOL "PATH=$PATH:build/peer; "
 static void judge(const char *metrics)
 {
-    if (system(PROMTOOL "command -v promtool >/dev/null") != 0) /* NOLINT(cert-env33-c): the tester's path */
+    if (system(PROMTOOL "command -v promtool >/dev/null") != 0)
         return;
-    FILE *promtool = popen(PROMTOOL "promtool check metrics", "w"); /* NOLINT(cert-env33-c) */
+    FILE *promtool = popen(PROMTOOL "promtool check metrics", "w");
     CU_ASSERT_PTR_NOT_NULL_FATAL(promtool);
     fputs(metrics, promtool);
     CU_ASSERT_EQUAL(pclose(promtool), 0);
