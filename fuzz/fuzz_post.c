@@ -36,8 +36,8 @@ static void check_removal(slice block)
 {
     struct stamped room;
     struct message m = {.hdr = block};
-    const struct message *plain = stamp_removed(&m, &room);
-    fuzz_check(plain != NULL && !stamp_is_in(plain->hdr));
+    const struct message *plain = stamp_strip(&m, &room);
+    fuzz_check(plain != NULL && !stamp_is_in_headers(plain->hdr));
     stamp_release(&room);
 }
 

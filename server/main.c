@@ -298,8 +298,9 @@ static void raise_descriptor_limit(void)
     }
 }
 
-/* Returns the resident size. If the process uses a larger share of an address limit, it returns that share of
- * the budget's limit instead, or of its ceiling from the share on at which the budget goes by the ceiling. */
+/* Returns the resident size. If the process uses a larger share of an address limit (address_limits.h), it
+ * returns that share of the budget's limit instead. From the share at which the budget goes by its ceiling,
+ * it returns that share of the ceiling. */
 static int64_t measure_memory(void *program, bool reclaim)
 {
     const struct program *p = program;

@@ -39,7 +39,7 @@ struct accounts {
     struct jwt **claims; /* or NULL each */
     struct trust *trust;
     struct callout_config *callout;
-    struct permissions **callout_defaults; /* of each account; NULL without a callout */
+    struct permissions **callout_defaults; /* the defaults of each account; NULL without an auth callout */
     const struct oidc_config *oidc;
     size_t account_count;
     struct account *system;

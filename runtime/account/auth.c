@@ -118,8 +118,8 @@ static bool same_bytes(slice a, slice b)
     return differ == 0;
 }
 
-/* Keeps the AUTH_OK in `a` if the client has given one of the passwords: at once, or by a job. An empty
- * `second` does not count. */
+/* Leaves AUTH_OK in `a` if the client has given one of the two passwords. The comparison happens at once or
+ * in a job. An empty `second` does not count. */
 static enum auth_verdict check_passwords(struct auth *a, slice first, slice second, slice given,
                                          struct epoch_reader *r)
 {
@@ -175,10 +175,10 @@ bool auth_hash_matches(const char *hash, slice password)
 
 /* ---- nkeys ---- */
 
-/* Copies the signature, the nonce and a public key, which may be empty, for the work. Returns NULL, or why
- * the text can be no signature of the nonce. `strict`: only URL-safe base64. */
-static const char *take_proof(struct auth *a, const struct auth_request *req, slice text, bool strict,
-                              slice key)
+/* Copies the signature, the nonce and an optional public key for the job that verifies them. Returns NULL, or
+ * why the text cannot be a signature. `strict` allows only URL-safe base64. */
+static const char *copy_nonce_signature(struct auth *a, const struct auth_request *req, slice text,
+                                        bool strict, slice key)
 {
     uint8_t raw[NKEY_SIG_TEXT_MAX];
     size_t len = 0, at;
@@ -199,7 +199,7 @@ static const char *take_proof(struct auth *a, const struct auth_request *req, sl
     return NULL;
 }
 
-static void drop_proof(struct auth *a)
+static void free_nonce_signature(struct auth *a)
 {
     free(a->proof);
     a->proof = NULL;
@@ -209,8 +209,8 @@ static void drop_proof(struct auth *a)
 /* [job] */
 static bool has_signed_nonce(const struct auth *a, slice key)
 {
-    return nkey_verify_as(key, a->is_leaf ? NKEY_FOR_LEAF : NKEY_FOR_CLIENT,
-                          slice_make(a->nonce, a->nonce_len), a->sig);
+    return nkey_verify_for(key, a->is_leaf ? NKEY_FOR_LEAF : NKEY_FOR_CLIENT,
+                           slice_make(a->nonce, a->nonce_len), a->sig);
 }
 
 static enum auth_verdict check_signature(struct auth *a, const struct accounts *t,
@@ -223,7 +223,7 @@ static enum auth_verdict check_signature(struct auth *a, const struct accounts *
     const char *why = !nkey_read_public(u->name, &key) ? "User nkey not valid"
                       : !accounts_allow_algorithms(t, 1u << key.alg)
                           ? "User nkey algorithm not allowed"
-                          : take_proof(a, req, req->sig, false, u->name);
+                          : copy_nonce_signature(a, req, req->sig, false, u->name);
     if (why != NULL) {
         snprintf(a->debug, sizeof(a->debug), "%s", why);
         drop(a, r);
@@ -249,7 +249,7 @@ static enum auth_verdict check_proxy(struct auth *a, const struct accounts *t, c
     }
     if (req->proxy_sig.len == 0 || proxies_count(proxies) == 0)
         return AUTH_OK;
-    if (take_proof(a, req, req->proxy_sig, true, SLICE_EMPTY) != NULL)
+    if (copy_nonce_signature(a, req, req->proxy_sig, true, SLICE_EMPTY) != NULL)
         return refuse_proxy(a, AUTH_PROXY_NOT_TRUSTED);
     a->proxies = proxies_ref(proxies);
     a->kind = WORK_PROXY;
@@ -389,7 +389,7 @@ static enum auth_verdict by_token(struct auth *a, const struct accounts *t, cons
     memcpy(a->jwt_text, slice_ptr(req->jwt), req->jwt.len);
     a->token_text_len = req->jwt.len;
     a->token = sentinel == NULL ? NULL : jwt_ref(sentinel); /* unless it brings a better one */
-    a->unproven = take_proof(a, req, req->sig, false, SLICE_EMPTY);
+    a->unproven = copy_nonce_signature(a, req, req->sig, false, SLICE_EMPTY);
     a->kind = WORK_TOKEN;
     a->verdict = AUTH_WORK;
     return a->verdict;
@@ -824,7 +824,7 @@ bool auth_work_is_short(const struct auth *a)
 
 enum auth_verdict auth_finish(struct auth *a, const struct accounts *t, struct epoch_reader *r)
 {
-    drop_proof(a);
+    free_nonce_signature(a);
     if (a->verdict == AUTH_FETCH || (a->verdict == AUTH_WORK && a->kind == WORK_TOKEN))
         return finish_token(a, t);
     if (a->verdict != AUTH_WORK)
@@ -852,7 +852,7 @@ void auth_cancel(struct auth *a, struct epoch_reader *r)
 {
     if (a->verdict == AUTH_OK || a->verdict == AUTH_WORK)
         drop(a, r);
-    drop_proof(a);
+    free_nonce_signature(a);
     login_drop(&a->login);
     jwt_unref(a->token);
     free(a->jwt_text);

@@ -12,7 +12,7 @@
 #define CALLOUT_SUBJECT "$SYS.REQ.USER.AUTH"
 #define CALLOUT_INBOX   "$SYS._INBOX." /* The service's responses go to subjects with this prefix. */
 
-/* What a user's account has to do with a service. */
+/* The relation of a user to the auth callout service of its account. */
 enum callout_role {
     CALLOUT_ELSEWHERE, /* The account has no service. */
     CALLOUT_SERVICE,   /* The user may receive requests and respond, but not send one. */

@@ -249,7 +249,8 @@ bool claimed_mappings_check(const struct jwt *t, char err[MAPPING_ERROR_MAX])
     return ok;
 }
 
-static bool convert_stamp_tags(struct claimed_world *w, const struct jwt *t, struct account_config *out)
+static bool convert_stamp_subject_tags(struct claimed_world *w, const struct jwt *t,
+                                       struct account_config *out)
 {
     slice *subjects = arena_array(w->arena, t->tags.count + 1, sizeof *subjects);
     out->stamped = (struct stamped_subjects){.subjects = subjects, .ignores_case = true};
@@ -262,7 +263,7 @@ bool claimed_account(struct claimed_world *w, struct jwt *t, struct account_conf
 {
     *out = (struct account_config){.name = t->subject, .nkey = t->subject, .claims = t};
     convert_limits(&t->account, out);
-    if (!convert_stamp_tags(w, t, out))
+    if (!convert_stamp_subject_tags(w, t, out))
         return false;
     if (t->account.has_trace && codec_subject_is_destination(t->account.trace.destination)) {
         int64_t sampling = t->account.trace.sampling;

@@ -75,9 +75,9 @@ static enum login_verdict find_account(struct judge *j)
         refuse(j, "Account JWT has expired"); /* It may have been renewed. */
         return LOGIN_UNKNOWN;
     }
-    if (!trust_vouches(trust, j->account))
+    if (!trust_key_has_signed(trust, j->account))
         return refuse(j, "Account JWT not signed by trusted operator");
-    return j->ask->before != NULL || trust_vouches_now(trust, j->account, j->ask->now)
+    return j->ask->before != NULL || trust_valid_key_has_signed(trust, j->account, j->ask->now)
                ? LOGIN_OK
                : refuse(j, "Operator JWT has expired");
 }

@@ -31,7 +31,7 @@ static bool compile_list(const struct permission_list *list, struct subject_set 
     return true;
 }
 
-static bool is_named(slice entry)
+static bool starts_with_dollar(slice entry)
 {
     return entry.ptr[0] == '$';
 }
@@ -41,7 +41,7 @@ static bool is_inbox(slice subject)
     return slice_starts(subject, SLICE_LIT("_INBOX")) || slice_starts(subject, SLICE_LIT("_R_."));
 }
 
-static bool is_for_data(slice entry)
+static bool names_application_subjects(slice entry)
 {
     return entry.ptr[0] == '$'
                ? slice_starts(entry, SLICE_LIT("$KV.")) || slice_starts(entry, SLICE_LIT("$O.")) ||
@@ -55,8 +55,8 @@ static bool is_own_inbox(slice entry)
 }
 
 /* Compiles the wanted entries of a valid list. Without any, *out stays NULL. */
-static void compile_part(const struct permission_list *list, bool (*is_wanted)(slice entry), bool with_queues,
-                         struct subject_set **out)
+static void compile_selected_entries(const struct permission_list *list, bool (*is_wanted)(slice entry),
+                                     bool with_queues, struct subject_set **out)
 {
     for (const struct permission_entry *e = list->items; list->count > 0 && e < list->items + list->count;
          e++) {
@@ -65,7 +65,7 @@ static void compile_part(const struct permission_list *list, bool (*is_wanted)(s
         if (*out == NULL)
             *out = subject_set_new();
         (void)subject_set_add(*out, e->subject,
-                              with_queues ? e->queue : SLICE_EMPTY); /* The list is valid. */
+                              with_queues ? e->queue : SLICE_EMPTY); /* The list was validated before. */
     }
 }
 
@@ -83,8 +83,8 @@ static bool compile_rules(const struct permission_rules *rules, struct compiled_
         out->allows_by_queue |= rules->allow.items[i].queue.len > 0;
     if (rules->deny.count > 0 && !compile_list(&rules->deny, &out->deny, bad))
         return false;
-    compile_part(&rules->allow, is_named, false, &out->named);
-    compile_part(&rules->deny, is_for_data, true, &out->deny_data);
+    compile_selected_entries(&rules->allow, starts_with_dollar, false, &out->named);
+    compile_selected_entries(&rules->deny, names_application_subjects, true, &out->deny_data);
     return true;
 }
 
@@ -169,12 +169,12 @@ void permissions_mark_grants(struct permissions *p)
     p->has_grants = true;
 }
 
-bool permissions_deny_reading(const struct permissions *p)
+bool permissions_have_subscribe_deny(const struct permissions *p)
 {
     return p != NULL && p->subscribe.deny != NULL;
 }
 
-bool permissions_deny_data(const struct permissions *p)
+bool permissions_deny_user_subjects(const struct permissions *p)
 {
     return p != NULL && p->hiding_entry.len > 0;
 }
@@ -196,7 +196,7 @@ static int64_t or_default(int64_t value, int64_t fallback)
 }
 
 /* Peers and stored rules take an empty allow list for a missing one, so they get a deny entry instead. */
-static struct permission_rules spelled_out(struct permission_rules rules)
+static struct permission_rules rules_with_explicit_deny(struct permission_rules rules)
 {
     static const struct permission_entry everything = {{(const uint8_t *)">", 1}, {NULL, 0}};
     if (rules.restricted && rules.allow.count == 0)
@@ -217,8 +217,8 @@ struct permissions *permissions_new(const struct permissions_config *cfg, slice 
     p->response_ns = or_default(cfg->response_ns, PERMISSIONS_RESPONSE_NS_DEFAULT);
     p->seed = cfg->seed;
     struct permissions_config shown = *cfg;
-    shown.publish = cfg->responses ? cfg->publish : spelled_out(cfg->publish);
-    shown.subscribe = spelled_out(cfg->subscribe);
+    shown.publish = cfg->responses ? cfg->publish : rules_with_explicit_deny(cfg->publish);
+    shown.subscribe = rules_with_explicit_deny(cfg->subscribe);
     struct permission_rules publish = shown.publish, subscribe = shown.subscribe;
     publish.restricted = publish.restricted || cfg->responses;
     if (!compile_rules(&publish, &p->publish, bad) || !compile_rules(&subscribe, &p->subscribe, bad) ||
@@ -231,7 +231,7 @@ struct permissions *permissions_new(const struct permissions_config *cfg, slice 
     find_inbox_prefix(p, &subscribe.allow);
     write_json(p, &shown);
     const slice shared = SLICE_LIT("_INBOX.>");
-    compile_part(&subscribe.allow, is_own_inbox, false, &p->own_inboxes);
+    compile_selected_entries(&subscribe.allow, is_own_inbox, false, &p->own_inboxes);
     p->has_grants = cfg->has_grants;
     p->hiding_entry = find_overlap(p->subscribe.deny_data, SLICE_LIT(">"));
     p->guards_inboxes = p->hiding_entry.len > 0 || permissions_exceeds_allow(p, SLICE_LIT(">"), SLICE_EMPTY);
@@ -314,7 +314,8 @@ slice permissions_find_deny(const struct permissions *p, bool publish, slice pat
     return find_overlap(spares_servers ? r->deny_data : r->deny, pattern);
 }
 
-/* The second token of these entries is one of JetStream's own words, and so names no domain. */
+/* Returns whether the entry overlaps a pattern with a domain. An entry such as "$JS.ACK.>" does not, because
+ * its second token is a word of JetStream and not a domain. */
 static bool overlaps_in_domain(slice entry, slice pattern)
 {
     static const char *const beside_api[] = {"$JS.ACK.", "$JS.FC.", "$JS.EVENT.", "$JS.SNAPSHOT.",
@@ -326,7 +327,7 @@ static bool overlaps_in_domain(slice entry, slice pattern)
     return codec_subject_collide(entry, pattern);
 }
 
-bool permissions_call_some_domain(const struct permissions *p, slice pattern)
+bool permissions_allow_some_domain_api(const struct permissions *p, slice pattern)
 {
     return permissions_publish_some(p, pattern) &&
            (p == NULL || p->publish.allow == NULL ||
@@ -461,7 +462,7 @@ bool permissions_receive(const struct permissions *p, slice subject, slice queue
     return p == NULL || (is_in_allow_list(p, subject, queue) && permissions_deliver(p, subject, queue));
 }
 
-bool permissions_guard_inbox(const struct permissions *p, slice subject)
+bool permissions_inbox_may_be_foreign(const struct permissions *p, slice subject)
 {
     if (p == NULL || !p->guards_inboxes || subject.len == 0 || subject.ptr[0] != '_')
         return false;
@@ -477,7 +478,8 @@ bool permissions_is_one_inbox(slice pattern)
            !(codec_subject_token(&rest, &token) && codec_subject_has_wildcard(token));
 }
 
-/* A deny entry `foo.*` matches the text `foo.>`, but leaves its longer subjects. Deliveries are filtered. */
+/* Returns whether the deny list covers only a part of the subscription, whose deliveries are then filtered.
+ * The entry `foo.*` matches the text `foo.>`, but not all of its subjects. */
 static bool is_denied_in_part(const struct permissions *p, slice subject, slice queue)
 {
     return subject.len > 0 && subject.ptr[subject.len - 1] == '>' && codec_subject_has_wildcard(subject) &&
@@ -562,7 +564,8 @@ bool permissions_hides_mqtt(const struct permissions *p, slice subject, slice qu
 bool permissions_hides_stored(const struct permissions *p, slice subject, slice queue)
 {
     return !permissions_deliver(p, subject, queue) ||
-           (permissions_deny_data(p) && (is_inbox(subject) || permissions_hides_mqtt(p, subject, queue)));
+           (permissions_deny_user_subjects(p) &&
+            (is_inbox(subject) || permissions_hides_mqtt(p, subject, queue)));
 }
 
 bool permissions_begins_with_wildcard(slice pattern)
@@ -570,9 +573,9 @@ bool permissions_begins_with_wildcard(slice pattern)
     return slice_eq_str(pattern, ">") || slice_eq_str(pattern, "*") || slice_starts(pattern, SLICE_LIT("*."));
 }
 
-/* A leading wildcard stands for an application's token. A second token in lower case shows that the servers'
- * own subjects are not meant, and no literal one lets a stream store inboxes (delivery/stray_inbox.h). */
-slice permissions_find_hidden(const struct permissions *p, slice pattern, bool is_vague)
+/* A leading wildcard stands for an application's token. A second token in lower case rules out the servers'
+ * own subjects. A stream stores inboxes only under a literal first token. */
+slice permissions_find_stored_deny(const struct permissions *p, slice pattern, bool is_vague)
 {
     slice rest = pattern, first, second = SLICE_EMPTY;
     if (codec_subject_token(&rest, &first))
@@ -580,7 +583,7 @@ slice permissions_find_hidden(const struct permissions *p, slice pattern, bool i
     const bool is_wild = permissions_begins_with_wildcard(pattern),
                is_lower = second.len > 0 && second.ptr[0] >= 'a' && second.ptr[0] <= 'z';
     const slice entry = permissions_find_deny(p, false, pattern, is_wild && (is_vague || is_lower));
-    if (entry.len > 0 || !permissions_deny_data(p))
+    if (entry.len > 0 || !permissions_deny_user_subjects(p))
         return entry;
     if (is_inbox(pattern) || (is_wild && !is_vague && codec_subject_has_wildcard(second)))
         return p->hiding_entry;
@@ -618,7 +621,7 @@ const char *permissions_rule(const struct permissions *p, bool publish, slice su
         return "its filter is wider than the lists allow; allow this subject as it is written";
     if (publish ? !permissions_publish(p, NULL, subject) : !permissions_receive(p, subject, queue))
         return "not in the allow list";
-    if (!publish && permissions_guard_inbox(p, subject))
+    if (!publish && permissions_inbox_may_be_foreign(p, subject))
         return PERMISSIONS_INBOX_RULE;
     return r->deny != NULL && slice_starts(forms[1], SLICE_LIT("$MQTT."))
                ? "the deny list also applies below $MQTT."

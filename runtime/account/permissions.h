@@ -92,7 +92,7 @@ void permissions_cache_free(struct permissions_cache *c);
 bool permissions_publish(const struct permissions *p, struct permissions_cache **cache, slice subject);
 /* [any] Returns whether one allow entry covers the whole pattern, and no deny entry overlaps it. */
 bool permissions_publish_all(const struct permissions *p, slice pattern);
-/* [any] The same, but it ignores the deny list. */
+/* [any] Returns whether the publish allow list covers the pattern. It ignores the deny list. */
 bool permissions_publish_allow_covers(const struct permissions *p, slice pattern);
 /* [any] Returns an entry of the publish or subscribe deny list that overlaps the pattern, or an empty slice.
  * `spares_servers` skips the entries for inboxes and the servers' own subjects, such as "$SYS.>". The
@@ -100,9 +100,9 @@ bool permissions_publish_allow_covers(const struct permissions *p, slice pattern
 slice permissions_find_deny(const struct permissions *p, bool publish, slice pattern, bool spares_servers);
 /* [any] Returns whether an allow entry overlaps the pattern, and no deny entry covers it. */
 bool permissions_publish_some(const struct permissions *p, slice pattern);
-/* [any] The same for a pattern that begins with "$JS.*.API.". An entry such as "$JS.ACK.>" names no domain,
- * and so does not count. Takes time in proportion to the allow list. */
-bool permissions_call_some_domain(const struct permissions *p, slice pattern);
+/* [any] Like permissions_publish_some, for a pattern that begins with "$JS.*.API.". An entry such as
+ * "$JS.ACK.>" names no domain, and so does not count. Takes time in proportion to the allow list. */
+bool permissions_allow_some_domain_api(const struct permissions *p, slice pattern);
 /* [any] Returns whether the user may publish to `local`, which is another name for the subject, and no deny
  * entry refuses the subject itself. An empty `local` gives false. */
 bool permissions_publish_as(const struct permissions *p, slice subject, slice local);
@@ -139,12 +139,12 @@ void permissions_replies_free(struct permissions_replies *r);
 bool permissions_tracks_replies(const struct permissions *p);
 
 /* [any] Returns whether permissions_note_reply would record the reply subject. p may be NULL. */
-bool permissions_notes_reply(const struct permissions *p, slice reply);
+bool permissions_would_record_reply(const struct permissions *p, slice reply);
 
 /* [any, under the connection's lock] A message with this reply subject is delivered to the connection: unless
  * it may publish there anyway, the reply is opened to it. Each further request with the same reply subject
  * adds its own allowance and restarts the time. Without allow_responses, only an inbox that the user could
- * not name otherwise is recorded, for permissions_forward. `now` is monotonic. */
+ * not name otherwise is recorded, for permissions_may_forward_reply. `now` is monotonic. */
 void permissions_note_reply(const struct permissions *p, struct permissions_replies *r, slice reply,
                             int64_t now);
 
@@ -158,8 +158,8 @@ bool permissions_could_respond(const struct permissions *p, struct permissions_r
 
 /* [under the connection's lock] Returns whether the connection has lately received this reply subject, and
  * has not passed it on since. With `count`, a true result counts as passing it on. */
-bool permissions_forward(const struct permissions *p, struct permissions_replies *r, slice reply, int64_t now,
-                         bool count);
+bool permissions_may_forward_reply(const struct permissions *p, struct permissions_replies *r, slice reply,
+                                   int64_t now, bool count);
 
 /* ---- receiving ---- */
 
@@ -173,9 +173,9 @@ bool permissions_receive(const struct permissions *p, slice subject, slice queue
 bool permissions_subscribe(const struct permissions *p, slice subject, slice queue);
 
 /* [any] Returns whether the subject is an inbox that may be another user's, and this user may not read
- * everything. Only a subscription for which permissions_is_one_inbox holds may then get it. Libraries choose
- * a random second token, which keeps their replies apart. */
-bool permissions_guard_inbox(const struct permissions *p, slice subject);
+ * everything. Only a subscription for which permissions_is_one_inbox holds may then receive the message.
+ * Libraries choose a random second token, which keeps their replies apart. */
+bool permissions_inbox_may_be_foreign(const struct permissions *p, slice subject);
 /* Returns whether the pattern is an inbox without a wildcard as its second token. */
 bool permissions_is_one_inbox(slice pattern);
 #define PERMISSIONS_INBOX_RULE                                                                               \
@@ -183,12 +183,12 @@ bool permissions_is_one_inbox(slice pattern);
     "allow a prefix such as \"_INBOX_name.>\" in subscribe"
 
 /* [any] Returns whether there is a deny list for subscribing. */
-bool permissions_deny_reading(const struct permissions *p);
-/* [any] Returns whether it has an entry without a queue for more than inboxes and the servers' own subjects.
- */
-bool permissions_deny_data(const struct permissions *p);
+bool permissions_have_subscribe_deny(const struct permissions *p);
+/* [any] Returns whether the subscribe deny list has an entry without a queue that covers more than inboxes
+ * and the servers' own subjects. */
+bool permissions_deny_user_subjects(const struct permissions *p);
 struct codec_out;
-/* [any] Appends a space and the subject of each of its entries that applies to this queue, which may be
+/* [any] Appends a space and the subject of each subscribe deny entry that applies to this queue, which may be
  * empty. The list must exist. */
 void permissions_put_denied(const struct permissions *p, slice queue, struct codec_out *out);
 
@@ -219,13 +219,13 @@ bool permissions_hides_mqtt(const struct permissions *p, slice subject, slice qu
 /* ---- stored messages ---- */
 
 /* [any] Returns whether the deny list hides a message that is stored under this subject. With
- * permissions_deny_data, MQTT's messages are judged by their topic. Stored inboxes and MQTT's other records
- * can hold any payload, and are then hidden too. */
+ * permissions_deny_user_subjects, MQTT's messages are judged by their topic. Stored inboxes and MQTT's other
+ * records can hold any payload, and are then hidden too. */
 bool permissions_hides_stored(const struct permissions *p, slice subject, slice queue);
 /* [any] Returns a deny entry that hides a stored subject of the pattern, or an empty slice. With `is_vague`,
  * a leading wildcard does not stand for inboxes or the servers' own subjects. The permissions own the result.
  */
-slice permissions_find_hidden(const struct permissions *p, slice pattern, bool is_vague);
+slice permissions_find_stored_deny(const struct permissions *p, slice pattern, bool is_vague);
 /* [any] Returns whether an entry of `reply_subjects` overlaps the pattern. */
 bool permissions_overlap_replies(const struct permissions *p, slice pattern);
 bool permissions_begins_with_wildcard(slice pattern);
@@ -238,8 +238,8 @@ enum { PERMISSIONS_RULE_TEXT = 256 };
  * `deny entry "a.>"`. Returns `text` or a constant. Takes time in proportion to the deny list. */
 const char *permissions_rule(const struct permissions *p, bool publish, slice subject, slice queue,
                              char text[PERMISSIONS_RULE_TEXT]);
-/* [any] The same for a subject that the publish lists allow, such as `allow entry "a.>"`. p must not be NULL.
- */
+/* [any] Returns the text of the rule that lets the user publish on the subject, such as `allow entry "a.>"`.
+ * p must not be NULL. */
 const char *permissions_allowing_rule(const struct permissions *p, slice subject,
                                       char text[PERMISSIONS_RULE_TEXT]);
 

@@ -24,7 +24,7 @@ struct permissions {
     struct subject_set *replies; /* NULL: none */
     struct codec_out inbox_prefix;
     bool has_grants;
-    bool guards_inboxes;             /* see permissions_guard_inbox */
+    bool guards_inboxes;             /* see permissions_inbox_may_be_foreign */
     struct subject_set *own_inboxes; /* the subscribe entries that name an inbox prefix; NULL: none */
     slice hiding_entry;              /* an entry of subscribe.deny_data without a queue, or empty */
     bool names_shared_inbox;         /* The user may publish or subscribe to all of "_INBOX.>". */

@@ -32,7 +32,7 @@ void principal_set_permissions(struct principal *p, struct outbox *o, struct per
         atomic_store(&p->withheld_logged, 0);
     outbox_lock(o);
     p->perms = perms;
-    p->denies_reading = permissions_deny_reading(perms);
+    p->denies_reading = permissions_have_subscribe_deny(perms);
     /* The connection may still answer or pass on the requests that it has received, unless it gains or loses
      * allow_responses. */
     if (perms == NULL || permissions_tracks_replies(perms) != permissions_tracks_replies(old))
@@ -81,7 +81,7 @@ bool principal_may_respond(struct principal *p, struct outbox *o, slice subject,
 bool principal_may_forward(struct principal *p, struct outbox *o, slice reply, int64_t now, bool count)
 {
     outbox_lock(o);
-    const bool ok = permissions_forward(p->perms, &p->replies, reply, now, count);
+    const bool ok = permissions_may_forward_reply(p->perms, &p->replies, reply, now, count);
     outbox_unlock(o);
     return ok;
 }

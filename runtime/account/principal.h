@@ -29,7 +29,7 @@ struct principal {
     uint32_t free_acks;
     bool limited;                /* True if `rate` is set. */
     bool checks_deliveries;      /* A client's principal_must_check_deliveries, under the outbox lock. */
-    bool denies_reading;         /* permissions_deny_reading of `perms`, under the same lock */
+    bool denies_reading;         /* permissions_have_subscribe_deny of `perms`, under the same lock */
     atomic_uint withheld_logged; /* delivery/withheld.h */
     uint32_t max_subs;           /* The subscription limit. 0 means no limit, unless `no_subs` is set. */
     bool has_second_password;    /* The login has used its user's second password. */
@@ -51,7 +51,7 @@ bool principal_must_check_deliveries(struct account *a, const struct permissions
  * uses up one response. `now` is monotonic. */
 bool principal_may_respond(struct principal *p, struct outbox *o, slice subject, int64_t now, bool count);
 
-/* Calls permissions_forward under the connection's lock. The principal must have permissions. */
+/* Calls permissions_may_forward_reply under the connection's lock. The principal must have permissions. */
 bool principal_may_forward(struct principal *p, struct outbox *o, slice reply, int64_t now, bool count);
 
 /* A delivery may be answered by a progress report and an ack. */

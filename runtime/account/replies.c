@@ -112,7 +112,7 @@ static inline bool is_ordinary_inbox(const struct permissions *p, slice reply)
     return !p->responses && p->names_shared_inbox && slice_starts(reply, SLICE_LIT("_INBOX."));
 }
 
-bool permissions_notes_reply(const struct permissions *p, slice reply)
+bool permissions_would_record_reply(const struct permissions *p, slice reply)
 {
     if (p == NULL || is_ordinary_inbox(p, reply))
         return false;
@@ -125,7 +125,7 @@ bool permissions_notes_reply(const struct permissions *p, slice reply)
 static __attribute__((noinline)) void note(const struct permissions *p, struct permissions_replies *r,
                                            slice reply, int64_t now)
 {
-    if (!permissions_notes_reply(p, reply))
+    if (!permissions_would_record_reply(p, reply))
         return;
     struct permissions_reply *e = find(r, reply);
     if (e != NULL) {
@@ -172,8 +172,8 @@ bool permissions_could_respond(const struct permissions *p, struct permissions_r
     return e != NULL && !spent(p, e, now);
 }
 
-bool permissions_forward(const struct permissions *p, struct permissions_replies *r, slice reply, int64_t now,
-                         bool count)
+bool permissions_may_forward_reply(const struct permissions *p, struct permissions_replies *r, slice reply,
+                                   int64_t now, bool count)
 {
     struct permissions_reply *e = r->table.count == 0 ? NULL : find(r, reply);
     if (e == NULL || e->forwards == 0 || is_expired(p, e, now))

@@ -508,7 +508,7 @@ static void import_system(struct builder *b, struct share *s, const struct accou
 
 /* ---- building the table ---- */
 
-static void compile_stamped(struct builder *b, struct share *s, const struct stamped_subjects *list)
+static void compile_stamp_subjects(struct builder *b, struct share *s, const struct stamped_subjects *list)
 {
     s->stamped = list->count > 0 ? subject_set_new() : NULL;
     s->stamps_any_case = list->ignores_case;
@@ -516,7 +516,7 @@ static void compile_stamped(struct builder *b, struct share *s, const struct sta
         const slice pattern = arena_copy(b->arena, list->subjects[i]);
         if (list->ignores_case)
             text_to_lower((uint8_t *)(uintptr_t)pattern.ptr, pattern.len);
-        /* The set refuses only what no subscription could name. Such subjects still lose a forged stamp. */
+        /* The set refuses only invalid patterns. A forged publisher's header is still removed there. */
         (void)subject_set_add(s->stamped, pattern, SLICE_EMPTY);
     }
 }
@@ -527,7 +527,7 @@ static bool allocate_share(struct builder *b, struct share *s, const struct acco
     for (size_t i = 0; i < c->export_count; i++)
         services += c->exports[i].service;
     s->name = arena_copy(b->arena, c->name);
-    compile_stamped(b, s, &c->stamped);
+    compile_stamp_subjects(b, s, &c->stamped);
     s->trace_dest = arena_copy(b->arena, c->trace_dest);
     s->trace_sampling = c->trace_sampling;
     s->service_exports = arena_array(b->arena, services, sizeof *s->service_exports);

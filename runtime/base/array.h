@@ -23,7 +23,7 @@ void *array_must_grow(void *items, size_t *cap, size_t needed, size_t item_size,
 #define ARRAY_RESERVE(items, cap, needed, first_cap) \
     ((needed) <= (cap) ||                            \
      ((items) = array_grow((items), &(cap), (needed), sizeof *(items), (first_cap)), (needed) <= (cap)))
-/* Does the same for an array whose size the code bounds, and ends the process on failure (must.h). */
+/* Like ARRAY_RESERVE, for an array whose size the code bounds. It ends the process on failure (must.h). */
 #define ARRAY_MUST_RESERVE(items, cap, needed, first_cap) \
     ((void)((needed) <= (cap) ||                          \
             ((items) = array_must_grow((items), &(cap), (needed), sizeof *(items), (first_cap)))))
@@ -31,7 +31,7 @@ void *array_must_grow(void *items, size_t *cap, size_t needed, size_t item_size,
 /* Makes room for `needed` bytes in an output buffer on the heap. It serves as the `grow` callback of a struct
  * codec_out, whose owner frees `ptr`. Returns false on failure. */
 bool array_grow_out(struct codec_out *, size_t needed);
-/* Does the same, and ends the process on failure (must.h). */
+/* Grows the buffer, and ends the process on failure (must.h). */
 bool array_must_grow_out(struct codec_out *, size_t needed);
 
 /* An empty buffer for a subject, a header or metadata, which always grows. codec_out_ok is false for it only

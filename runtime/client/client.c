@@ -362,7 +362,7 @@ static void apply_settings(struct client *c, const struct client_settings *s)
 void client_settings_changed(struct client *c)
 {
     apply_settings(c, client_settings(c->host));
-    if (!client_hides_stored(c))
+    if (!client_denies_stored_messages(c))
         return;
     receivers_announce_denials(client_delivery(c));
     if (c->subs.count > 0)

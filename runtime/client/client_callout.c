@@ -70,7 +70,7 @@ struct callout {
     uint8_t nonce[XKEY_NONCE];
     char reply[REPLY_MAX], address[INET6_ADDRSTRLEN];
     char user[CODEC_NKEY_PUBLIC + 1], issuer[NKEY_ID_MAX];
-    char *claimed;                       /* as in struct login */
+    char *claimed; /* the user name or NKey that the client has sent; see struct login */
     const struct server_key *key, *xkey; /* `xkey` is NULL unless the request is encrypted. */
 };
 
@@ -381,8 +381,8 @@ static void sign_request_job(void *ctx)
 {
     struct callout *q = ctx;
     struct codec_out token = {.grow = array_grow_out};
-    q->ok =
-        codec_out_ok(&q->text) && jwt_write_as(&token, &q->head, codec_out_slice(&q->text), &q->key->seed);
+    q->ok = codec_out_ok(&q->text) &&
+            jwt_write_with_seed(&token, &q->head, codec_out_slice(&q->text), &q->key->seed);
     free(q->text.ptr);
     q->text = token;
     if (!q->ok || q->config->xkey.len == 0)
@@ -472,7 +472,8 @@ static struct callout *new_callout(const struct callout_guest *g, const struct c
     if (key == NULL || (xkey == NULL && config->xkey.len > 0)) {
         log_limited(g->host->log, LOG_WRN, "Auth callout not available for account \"%.*s\": %s",
                     LOG_SLICE(config->account),
-                    nkey_unsupported(NKEY_X_WING) != NULL ? nkey_unsupported(NKEY_X_WING) : "out of memory");
+                    nkey_why_unsupported(NKEY_X_WING) != NULL ? nkey_why_unsupported(NKEY_X_WING)
+                                                              : "out of memory");
         return NULL;
     }
     account = all->closed ? NULL : account_ref(account);

@@ -2,7 +2,7 @@
 #include "client/client_private.h"
 #include "base/memory_budget.h"
 #include "base/must.h"
-#include "delivery/run.h"
+#include "delivery/train.h"
 
 #include <midge/info.h>
 #include <stdlib.h>
@@ -339,14 +339,14 @@ size_t client_bytes(struct net_conn *conn, slice all)
     if (!is_leftover(conn, all))
         begin_read(c);
     struct delivery *d = client_delivery(c);
-    struct run_tries tries = RUN_TRIES_INIT;
+    struct train_tries tries = TRAIN_TRIES_INIT;
     delivery_begin_read(d);
     while (may_go_on(c)) {
         struct codec_client_event ev;
         if (delivery_yields(d, &c->conn, in) || (client_checks_each_publish(c) && !admits_next(c, in)))
             break;
-        if (run_is_due(&tries) && in.len > 0) {
-            run_tried(&tries, client_publish_run(c, &in));
+        if (train_is_due(&tries) && in.len > 0) {
+            train_tried(&tries, client_publish_train(c, &in));
             apply_backpressure(c, d);
             continue;
         }

@@ -69,11 +69,11 @@ bool client_may_receive(struct client *c, const struct delivery *d, struct accou
                         slice queue);
 
 /* [its loop, or any loop under the outbox lock] Returns whether a subscription to the pattern is too wide for
- * a message on the subject, which may be another user's inbox (permissions_guard_inbox). */
+ * a message on the subject, which may be another user's inbox (permissions_inbox_may_be_foreign). */
 bool client_is_kept_from_inbox(const struct client *c, slice pattern, slice subject);
 
 /* [its loop, or any loop under the outbox lock] Returns whether the deny list also covers stored messages. */
-static inline bool client_hides_stored(const struct client *c)
+static inline bool client_denies_stored_messages(const struct client *c)
 {
     return c->principal.denies_reading &&
            targets_reads_are_checked(&client_settings(c->host)->hardening, &c->principal);

@@ -189,9 +189,9 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
                         struct body *body);
 /* Forgets the publish that waits for a peer's verdict, if there is one. */
 void client_drop_waiting_publish(struct client *c);
-/* Publishes the next messages of `in` as one run (delivery/run.h), as far as they share their receivers and
- * need no check of their own. Advances `in` past them, and returns their number. */
-size_t client_publish_run(struct client *c, slice *in);
+/* Publishes the next messages of `in` as one train (delivery/train.h), as far as they share their receivers
+ * and need no check of their own. Advances `in` past them, and returns their number. */
+size_t client_publish_train(struct client *c, slice *in);
 
 /* client_traced.c: messages whose headers may ask for a trace (delivery/msg_trace.h) */
 void client_publish_headers(struct client *c, const struct codec_client_pub *pub, slice payload,

@@ -5,7 +5,7 @@
 #include "codec/bytes.h"
 #include "delivery/api_guard.h"
 #include "delivery/msg_trace.h"
-#include "delivery/run.h"
+#include "delivery/train.h"
 #include "delivery/stamp.h"
 #include "delivery/targets.h"
 
@@ -358,13 +358,13 @@ static inline bool has_plain_reply(const struct client *c, const struct share *s
     const slice reply = pub->reply;
     return c->principal.perms == NULL
                ? !is_forbidden_reply(c, reply)
-               : targets_know_reply(client_delivery(c), &c->principal, share, subject, reply) &&
-                     !targets_asks_for_next(slice_from(payload, pub->hdr_size));
+               : targets_reply_is_cached(client_delivery(c), &c->principal, share, subject, reply) &&
+                     !targets_ack_is_pull(slice_from(payload, pub->hdr_size));
 }
 
 static inline bool may_be_api_request(const struct client *c, const struct share *share, slice subject)
 {
-    return subject.len > 0 && targets_may_be_call(client_delivery(c), &c->principal, share, subject);
+    return subject.len > 0 && targets_may_be_api_request(client_delivery(c), &c->principal, share, subject);
 }
 
 /* Returns whether the reply subject is the inbox of a user who may receive nothing. Its library names one all
@@ -417,7 +417,7 @@ static __attribute__((noinline)) uint32_t give_screened(struct client *c, struct
 {
     const struct delivery_publisher p = {c->principal.perms, allows, c,
                                          client_settings(c->host)->hardening.ignore_targets,
-                                         client_hides_stored(c)};
+                                         client_denies_stored_messages(c)};
     struct delivery *d = client_delivery(c);
     uint32_t takers;
     return d->host->screen(d, &c->origin, c->principal.account, m, &p, &takers)
@@ -613,17 +613,17 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
         delay_publish(c, pub, subject, payload);
 }
 
-/* ---- runs ---- */
+/* ---- trains ---- */
 
-static bool allows_runs(struct client *c)
+static bool allows_trains(struct client *c)
 {
     return !c->verbose && !client_checks_each_publish(c) && !client_tracing(c) &&
            codec_client_at_verb(&c->parser);
 }
 
 /* A permission to respond counts each message, so it is not enough. */
-static inline __attribute__((always_inline)) bool is_allowed_in_run(struct client *c,
-                                                                    const struct share *share, slice subject)
+static inline __attribute__((always_inline)) bool
+is_allowed_in_train(struct client *c, const struct share *share, slice subject)
 {
     return is_free(c, subject) ||
            (!is_reserved(c, subject) &&
@@ -634,7 +634,7 @@ static inline __attribute__((always_inline)) bool is_allowed_in_run(struct clien
 static bool has_plain_headers(const struct client *c, const struct codec_client_pub *pub)
 {
     const slice hdr = slice_first(pub->payload, pub->hdr_size);
-    return delivery_run_allows_headers(c->principal.account, hdr) &&
+    return delivery_train_allows_headers(c->principal.account, hdr) &&
            (c->principal.perms == NULL || !targets_are_in_headers(hdr));
 }
 
@@ -665,17 +665,17 @@ static __attribute__((noinline)) size_t count_unstamped(const struct share *shar
 {
     for (size_t i = 0; i < n; i++) {
         const struct codec_client_pub *pub = &events[i].pub;
-        if (stamp_is_chosen(share, mapped.len > 0 ? mapped : pub->subject) ||
-            stamp_is_in(slice_first(pub->payload, pub->hdr_size)))
+        if (stamp_applies_to_subject(share, mapped.len > 0 ? mapped : pub->subject) ||
+            stamp_is_in_headers(slice_first(pub->payload, pub->hdr_size)))
             return i;
     }
     return n;
 }
 
-/* Parses the messages of a run with a copy of the parser, and returns their number. If a mapping applies,
+/* Parses the messages of a train with a copy of the parser, and returns their number. If a mapping applies,
  * they all have one subject, and `mapped` is set to its result. */
-static size_t gather_run(struct client *c, slice in, struct codec_client_event events[RUN_MESSAGES_MAX],
-                         slice *mapped)
+static size_t gather_train(struct client *c, slice in, struct codec_client_event events[TRAIN_MESSAGES_MAX],
+                           slice *mapped)
 {
     struct delivery *d = client_delivery(c);
     struct account *a = c->principal.account;
@@ -688,45 +688,45 @@ static size_t gather_run(struct client *c, slice in, struct codec_client_event e
     if (mapping == MAPPING_FIXED)
         *mapped = delivery_map_subject(d, share, first);
     const slice routed = mapping == MAPPING_FIXED ? *mapped : first;
-    if (mapping == MAPPING_RANDOM || routed.len == 0 || !is_allowed_in_run(c, share, routed))
+    if (mapping == MAPPING_RANDOM || routed.len == 0 || !is_allowed_in_train(c, share, routed))
         return 0;
-    /* The reply subjects of a run are judged by the subject that the client has sent. */
+    /* The reply subjects of a train are judged by the subject that the client has sent. */
     if (mapping == MAPPING_FIXED && c->principal.perms != NULL && targets_is_jetstream_subject(routed) &&
         !targets_is_jetstream_subject(first))
         return 0;
-    const enum run_scope scope = delivery_run_begin(d, &c->origin, a, routed);
-    if (scope == RUN_IMPOSSIBLE)
+    const enum train_scope scope = delivery_train_begin(d, &c->origin, a, routed);
+    if (scope == TRAIN_IMPOSSIBLE)
         return 0;
-    const bool may_vary = scope == RUN_MANY_SUBJECTS && mapping == MAPPING_KEEPS;
+    const bool may_vary = scope == TRAIN_MANY_SUBJECTS && mapping == MAPPING_KEEPS;
     size_t n = 1;
-    for (; n < RUN_MESSAGES_MAX && next_is_plain(c, share, &parser, &in, &events[n]); n++) {
+    for (; n < TRAIN_MESSAGES_MAX && next_is_plain(c, share, &parser, &in, &events[n]); n++) {
         const slice subject = events[n].pub.subject;
         if (!bytes_equal(subject, first) &&
-            !(may_vary && delivery_run_admits(d, &c->origin, a, subject) &&
-              is_allowed_in_run(c, share, subject) && mapping_of(share, subject) == MAPPING_KEEPS))
+            !(may_vary && delivery_train_admits(d, &c->origin, a, subject) &&
+              is_allowed_in_train(c, share, subject) && mapping_of(share, subject) == MAPPING_KEEPS))
             break;
     }
     return stamp_is_on(share) ? count_unstamped(share, events, n, *mapped) : n;
 }
 
-__attribute__((flatten)) size_t client_publish_run(struct client *c, slice *in)
+__attribute__((flatten)) size_t client_publish_train(struct client *c, slice *in)
 {
-    struct codec_client_event events[RUN_MESSAGES_MAX];
-    struct run_item items[RUN_MESSAGES_MAX];
-    /* A run must fit well between the fill level at which an outbox stalls publishers and its limit. */
+    struct codec_client_event events[TRAIN_MESSAGES_MAX];
+    struct train_item items[TRAIN_MESSAGES_MAX];
+    /* A train must fit well between the fill level at which an outbox stalls publishers and its limit. */
     size_t bytes = 0, room = client_settings(c->host)->max_pending / 16;
-    room = room < RUN_BYTES_MAX ? room : RUN_BYTES_MAX;
+    room = room < TRAIN_BYTES_MAX ? room : TRAIN_BYTES_MAX;
     slice mapped = SLICE_EMPTY;
-    size_t n = allows_runs(c)
-                   ? gather_run(c, slice_first(*in, in->len < room ? in->len : room), events, &mapped)
+    size_t n = allows_trains(c)
+                   ? gather_train(c, slice_first(*in, in->len < room ? in->len : room), events, &mapped)
                    : 0;
     if (n == 0)
         return 0;
     /* A copy directly after the parser would make the processor wait for the parser's stores. */
     for (size_t i = 0; i < n; i++) {
         const struct codec_client_pub *pub = &events[i].pub;
-        items[i] = (struct run_item){pub->subject,   pub->reply,    pub->payload,
-                                     pub->size_text, pub->hdr_text, pub->hdr_size};
+        items[i] = (struct train_item){pub->subject,   pub->reply,    pub->payload,
+                                       pub->size_text, pub->hdr_text, pub->hdr_size};
         bytes += pub->payload.len;
     }
     for (size_t i = 0; mapped.len > 0 && i < n; i++)
@@ -735,8 +735,8 @@ __attribute__((flatten)) size_t client_publish_run(struct client *c, slice *in)
     codec_client_messages_taken(&c->parser, used);
     *in = slice_from(*in, used);
     count(c, n, bytes);
-    uint64_t reached = delivery_run_publish(client_delivery(c), &c->origin, c->principal.account,
-                                            (struct message_run){items, n});
+    uint64_t reached = delivery_train_publish(client_delivery(c), &c->origin, c->principal.account,
+                                              (struct message_train){items, n});
     for (size_t i = 0; i < n && c->no_responders; i++) {
         if (items[i].reply.len > 0 && (reached >> i & 1) == 0)
             send_no_responders(c, items[i].subject, items[i].reply);

@@ -111,8 +111,8 @@ static bool may_subscribe(struct client *c, const struct codec_client_sub *ev)
 static bool may_match_foreign_inbox(const struct permissions *p, slice subject)
 {
     return permissions_begins_with_wildcard(subject)
-               ? permissions_guard_inbox(p, SLICE_LIT("_INBOX"))
-               : permissions_guard_inbox(p, subject) && !permissions_is_one_inbox(subject);
+               ? permissions_inbox_may_be_foreign(p, SLICE_LIT("_INBOX"))
+               : permissions_inbox_may_be_foreign(p, subject) && !permissions_is_one_inbox(subject);
 }
 
 /* Returns whether client_take.c must check each message of the subscription. */
@@ -149,7 +149,7 @@ static int add_sub(struct client *c, const struct codec_client_sub *ev, enum del
     }
     *out = sub;
     const bool follows = shadows_follow(&c->shadows, c->principal.account, sub, &c->conn.loop->reader);
-    if (ev->queue.len > 0 && client_hides_stored(c))
+    if (ev->queue.len > 0 && client_denies_stored_messages(c))
         receivers_changed(client_delivery(c));
     return follows ? 0 : -ENOMEM;
 }
@@ -252,15 +252,15 @@ void client_unsub(struct client *c, const struct codec_client_unsub *ev)
         client_drop_sub(c, sub);
 }
 
-/* ---- runs of SUB and UNSUB ---- */
+/* ---- consecutive SUB and UNSUB lines ---- */
 
 const uint8_t *client_prefetch_subs(const struct client *c, slice in)
 {
     struct codec_client parser = c->parser;
     struct codec_client_event ev;
-    slice subjects[SUBLIST_PREFETCH_RUN], unsubs[SUBLIST_PREFETCH_RUN];
+    slice subjects[SUBLIST_PREFETCH_MAX], unsubs[SUBLIST_PREFETCH_MAX];
     size_t count = 0, unsub_count = 0;
-    for (int i = 0; i < SUBLIST_PREFETCH_RUN && in.len > 0 && (in.ptr[0] == 'S' || in.ptr[0] == 'U'); i++) {
+    for (int i = 0; i < SUBLIST_PREFETCH_MAX && in.len > 0 && (in.ptr[0] == 'S' || in.ptr[0] == 'U'); i++) {
         if (codec_client_next(&parser, &in, &ev) != CODEC_EVENT)
             break;
         if (ev.kind == CODEC_CLIENT_SUB) {

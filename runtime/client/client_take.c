@@ -89,7 +89,7 @@ static void report_unenforced_denial(const struct client *c, const char *what, s
 
 bool client_is_kept_from_inbox(const struct client *c, slice pattern, slice subject)
 {
-    if (!permissions_guard_inbox(c->principal.perms, subject) || permissions_is_one_inbox(pattern))
+    if (!permissions_inbox_may_be_foreign(c->principal.perms, subject) || permissions_is_one_inbox(pattern))
         return false;
     if (targets_reads_are_checked(&client_settings(c->host)->hardening, &c->principal))
         return true;
@@ -101,7 +101,7 @@ bool client_may_receive(struct client *c, const struct delivery *d, struct accou
                         slice queue)
 {
     const struct permissions *p = c->principal.perms;
-    bool is_wide = permissions_guard_inbox(p, subject);
+    bool is_wide = permissions_inbox_may_be_foreign(p, subject);
     size_t at = 0;
     for (const struct sub *sub; is_wide && (sub = sid_map_next(&c->subs, &at)) != NULL;)
         is_wide =
@@ -116,8 +116,8 @@ bool client_may_receive(struct client *c, const struct delivery *d, struct accou
 static bool denies_stored_subject(const struct client *to, slice shown, slice queue)
 {
     return shown.len > 0 &&
-           (client_hides_stored(to) ? permissions_hides_stored(to->principal.perms, shown, queue)
-                                    : !permissions_deliver(to->principal.perms, shown, queue));
+           (client_denies_stored_messages(to) ? permissions_hides_stored(to->principal.perms, shown, queue)
+                                              : !permissions_deliver(to->principal.perms, shown, queue));
 }
 
 /* Returns whether the client's permissions forbid this delivery. A consumer's delivery shows the stored
@@ -176,7 +176,7 @@ static __attribute__((noinline)) bool withhold_if_denied(const struct delivery *
 static inline bool needs_check(const struct client *to, const struct sub *sub, const struct message *m)
 {
     return (sub->flags & CLIENT_SUB_FILTERED) ||
-           (m->shown.len > 0 && (client_hides_stored(to) || is_marked_delivery(to, m)));
+           (m->shown.len > 0 && (client_denies_stored_messages(to) || is_marked_delivery(to, m)));
 }
 
 /* An HTTP client reads its replies from a queue on its own loop, outside any delivery. */
@@ -192,7 +192,7 @@ enum get_reply client_check_get_reply(struct client *c, const struct delivery *d
     struct codec_out subject = codec_out_on(text, sizeof text);
     const struct permissions *p = c->principal.perms;
     const enum get_reply kind = get_reply_check(p, m, queue, &subject);
-    if (client_hides_stored(c)) {
+    if (client_denies_stored_messages(c)) {
         if (kind != GET_REPLY_ALLOWED)
             client_withhold(c, d, account_of_message(c, d), codec_out_slice(&subject), queue);
         return kind;
@@ -208,7 +208,7 @@ bool client_withholds_stored(struct client *c, const struct delivery *d, slice q
 {
     if (!c->principal.denies_reading)
         return false;
-    if (!client_hides_stored(c) || !denies_stored_subject(c, m->shown, queue))
+    if (!client_denies_stored_messages(c) || !denies_stored_subject(c, m->shown, queue))
         return client_check_get_reply(c, d, queue, m) != GET_REPLY_ALLOWED;
     client_withhold(c, d, account_of_message(c, d), m->shown, queue);
     return true;
@@ -231,17 +231,17 @@ static __attribute__((noinline)) bool replace_denied_get(struct delivery *d, str
     return true;
 }
 
-/* Returns how many of the run's first messages are no denied reply to a get. */
+/* Returns how many of the train's first messages are no denied reply to a get. */
 static __attribute__((noinline)) size_t count_allowed(const struct client *to, const struct sub *sub,
-                                                      struct message_run run)
+                                                      struct message_train train)
 {
-    for (size_t i = 0; i < run.count; i++) {
-        const struct message m = message_of_run(run, i);
+    for (size_t i = 0; i < train.count; i++) {
+        const struct message m = message_of_train(train, i);
         struct codec_out no_room = codec_out_on(NULL, 0);
         if (get_reply_check(to->principal.perms, &m, sub_queue(sub), &no_room) != GET_REPLY_ALLOWED)
             return i;
     }
-    return run.count;
+    return train.count;
 }
 
 /* Decides whether the client takes this message now. The caller holds the outbox lock. */
@@ -310,7 +310,7 @@ static enum delivery_verdict client_take(struct delivery *d, struct origin *from
 
 /* Delivers a batch of messages to one subscription under a single lock of the outbox. Returns how many it has
  * delivered. */
-static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub, struct message_run run)
+static size_t take_train(struct delivery *d, struct origin *from, struct sub *sub, struct message_train train)
 {
     struct client *to = (struct client *)sub->target;
     struct outbox *o = &to->conn.out;
@@ -318,33 +318,33 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
         return 0;
     outbox_lock(o);
     if (judge(d, to, from, sub,
-              &(struct message){.subject = run.items[0].subject, .reply = run.items[0].reply}) !=
+              &(struct message){.subject = train.items[0].subject, .reply = train.items[0].reply}) !=
         DELIVERY_YES) {
         outbox_unlock(o);
         return 0;
     }
-    if (sub->max > 0 && sub->max - sub->delivered < run.count)
-        run.count = (size_t)(sub->max - sub->delivered);
-    for (size_t i = 1; (sub->flags & CLIENT_SUB_FILTERED) && i < run.count; i++) {
-        const struct message m = message_of_run(run, i);
-        if (slice_eq(m.subject, run.items[0].subject) ? is_withdrawn_delivery(to, &m)
-                                                      : is_denied_by_permissions(to, sub, &m))
-            run.count = i;
+    if (sub->max > 0 && sub->max - sub->delivered < train.count)
+        train.count = (size_t)(sub->max - sub->delivered);
+    for (size_t i = 1; (sub->flags & CLIENT_SUB_FILTERED) && i < train.count; i++) {
+        const struct message m = message_of_train(train, i);
+        if (slice_eq(m.subject, train.items[0].subject) ? is_withdrawn_delivery(to, &m)
+                                                        : is_denied_by_permissions(to, sub, &m))
+            train.count = i;
     }
-    if (to->principal.denies_reading && (run.count = count_allowed(to, sub, run)) == 0) {
+    if (to->principal.denies_reading && (train.count = count_allowed(to, sub, train)) == 0) {
         outbox_unlock(o);
-        struct message first = message_of_run(run, 0);
+        struct message first = message_of_train(train, 0);
         return client_take(d, from, sub, &first) == DELIVERY_YES;
     }
     uint64_t msgs = o->msgs, bytes = o->bytes;
     begin_count(o, sub);
-    message_frame_run(run, sub_sid(sub), to->headers, o, &d->loop->touched);
+    message_frame_train(train, sub_sid(sub), to->headers, o, &d->loop->touched);
     size_t taken = (size_t)(o->msgs - msgs);
-    bytes = to->headers ? o->bytes - bytes : message_run_size((struct message_run){run.items, taken});
+    bytes = to->headers ? o->bytes - bytes : message_train_size((struct message_train){train.items, taken});
     o->last = d->loop->now;
     end_count(to, sub, taken);
     for (size_t i = 0; i < taken; i++)
-        principal_note_reply(&to->principal, run.items[i].reply, d->loop->now);
+        principal_note_reply(&to->principal, train.items[i].reply, d->loop->now);
     if (o->stalls && !client_settings(to->host)->no_stall)
         note_stall(from, o);
     outbox_unlock(o);
@@ -368,7 +368,8 @@ void client_survey_receiver(struct delivery *d, const struct origin *, struct ac
 {
     struct client *to = (struct client *)sub->target;
     outbox_lock(&to->conn.out);
-    const bool hides = client_hides_stored(to), is_checked = hides || (sub->flags & CLIENT_SUB_FILTERED);
+    const bool hides = client_denies_stored_messages(to),
+               is_checked = hides || (sub->flags & CLIENT_SUB_FILTERED);
     if (to->conn.out.state == OUTBOX_OPEN && !sub_closed(sub) &&
         !(is_checked && is_denied_by_permissions(to, sub, &(struct message){.subject = subject}))) {
         if (hides && s->stored.len == 0)
@@ -384,7 +385,7 @@ void client_survey_receiver(struct delivery *d, const struct origin *, struct ac
 }
 
 const struct delivery_ops client_delivery_ops = {
-    .take = client_take, .take_run = take_run, .survey = client_survey_receiver};
+    .take = client_take, .take_train = take_train, .survey = client_survey_receiver};
 
 /* ---- traced messages ---- */
 

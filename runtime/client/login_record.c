@@ -291,8 +291,8 @@ static const char *check_jwt_user(struct login_record_check *c, const struct acc
     }
     const struct claim_signer *signer;
     const bool has_signer =
-        trust_account_has(trust, account, j->signer.len > 0 ? j->signer : j->account, &signer);
-    if (!trust_admits(trust, j->account) || !trust_vouches(trust, account))
+        trust_key_may_sign_users(trust, account, j->signer.len > 0 ? j->signer : j->account, &signer);
+    if (!trust_admits(trust, j->account) || !trust_key_has_signed(trust, account))
         return "its account is no longer trusted";
     if (login_is_revoked(&account->account.revocations, j->user, j->issued))
         return "its user was revoked";

@@ -12,7 +12,7 @@ enum {
     LOGGED_MAX = 200 /* bytes of a subject */
 };
 
-slice api_guard_call_of(slice subject)
+slice api_guard_request_suffix(slice subject)
 {
     const slice api = SLICE_LIT(".API."), whole = reply_prefix_strip(subject), rest = slice_from(whole, 3);
     /* The third token of an ack or of flow control is a stream or a domain, which may be named API. */
@@ -103,7 +103,7 @@ static bool is_plainly_local(const struct share *share, slice subject)
     return share == NULL || (share->mappings == NULL && !share_may_import(share, subject));
 }
 
-bool api_guard_is_local_initial(const struct account *a, uint8_t initial)
+bool api_guard_initial_is_safe(const struct account *a, uint8_t initial)
 {
     return initial != '_' && is_plainly_local(account_share(a), slice_make(&initial, 1));
 }

@@ -18,10 +18,10 @@
 /* [any] Returns the end of a subject that is a call of the API in any domain, such as ".STREAM.CREATE.S", and
  * otherwise an empty slice. It ignores gateway prefixes. Acks, flow control, and the KV and object subjects
  * of another domain do not count as calls. */
-slice api_guard_call_of(slice subject);
+slice api_guard_request_suffix(slice subject);
 static inline bool api_guard_is_call(slice subject)
 {
-    return api_guard_call_of(subject).len > 0;
+    return api_guard_request_suffix(subject).len > 0;
 }
 
 /* Returns whether the subject is an inbox of a client or a server. Such subjects are not mapped or
@@ -32,7 +32,7 @@ static inline bool api_guard_is_inbox(slice subject)
 }
 
 /* [online] Returns true if no subject with this first byte can reach the API. */
-bool api_guard_is_local_initial(const struct account *, uint8_t initial);
+bool api_guard_initial_is_safe(const struct account *, uint8_t initial);
 bool api_guard_follow(struct delivery *, struct account *, slice subject);
 /* [online] Returns whether a publish on the subject, which may be empty, can reach the API: directly, or
  * through mappings and service imports. The match of the current message stays valid. */

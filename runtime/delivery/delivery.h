@@ -217,16 +217,17 @@ struct delivery_ops {
     /* [any loop] Local kinds: offers the message to `sub`. May set m->body. */
     enum delivery_verdict (*take)(struct delivery *d, struct origin *from, struct sub *sub,
                                   struct message *m);
-    /* [any loop] Optional: offers a run to `sub`, and returns how many of its first messages were
+    /* [any loop] Optional: offers a train to `sub`, and returns how many of its first messages were
      * taken. */
-    size_t (*take_run)(struct delivery *d, struct origin *from, struct sub *sub, struct message_run run);
+    size_t (*take_train)(struct delivery *d, struct origin *from, struct sub *sub,
+                         struct message_train train);
     /* [any loop] Remote kinds: queues one frame. Returns false if the connection did not accept it. */
     bool (*send)(struct delivery *d, struct origin *from, struct account *a, const struct delivery_frame *to,
                  struct message *m);
-    /* [any loop] Remote kinds, optional: queues the first messages of a client's run for plain interest, and
-     * returns their number. After 0, the first message is given to `send`. */
-    size_t (*send_run)(struct delivery *d, struct origin *from, struct account *a, struct delivery_peer *to,
-                       struct message_run run);
+    /* [any loop] Remote kinds, optional: queues the first messages of a client's train for plain interest,
+     * and returns their number. After 0, the first message is given to `send`. */
+    size_t (*send_train)(struct delivery *d, struct origin *from, struct account *a, struct delivery_peer *to,
+                         struct message_train train);
     /* [any loop] Remote kinds, optional: returns whether the connection's permissions let this message pass
      * to a member of the queue group. If not, another member is chosen. */
     bool (*accepts)(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue);
@@ -251,10 +252,10 @@ struct delivery_service {
     enum delivery_verdict (*take)(struct delivery_service *s, struct delivery *d, struct origin *from,
                                   struct message *m);
     bool traces; /* it adds its own trace events and takes trace-only messages (msg_trace_part_new) */
-    /* Optional: returns whether it allows a run (run.h). `take_run` takes all of it; if NULL, `take` does. */
-    bool (*takes_runs)(struct delivery_service *s);
-    void (*take_run)(struct delivery_service *s, struct delivery *d, struct origin *from,
-                     struct message_run run);
+    /* Optional: returns whether it allows a train (train.h). `take_train`, or else `take`, gets all of it. */
+    bool (*takes_trains)(struct delivery_service *s);
+    void (*take_train)(struct delivery_service *s, struct delivery *d, struct origin *from,
+                       struct message_train train);
 };
 extern const struct delivery_ops delivery_service_ops; /* The operations of DELIVERY_SERVICE. */
 

@@ -54,7 +54,7 @@ static bool needs_original_reply(const struct service_import *im, const struct m
 {
     static const char pull[] = ".CONSUMER.MSG.NEXT.";
     const slice ack = SLICE_LIT("$JS.ACK.");
-    if (targets_asks_for_next(m->data) && (slice_starts(m->subject, ack) || slice_starts(im->subject, ack)))
+    if (targets_ack_is_pull(m->data) && (slice_starts(m->subject, ack) || slice_starts(im->subject, ack)))
         return true;
     return (m->reply.len >= 4 && slice_eq_str(slice_from(m->reply, m->reply.len - 4), ".$FI")) ||
            import_is_pull(m->subject) ||

@@ -95,7 +95,7 @@ static enum delivery_verdict take_dead_letter(struct delivery *d, struct origin 
                                               const struct shadow *shadow, struct message there)
 {
     struct unchecked_letter room;
-    const enum delivery_verdict verdict = !targets_mark_unchecked(&there, &room) ? DELIVERY_NO
+    const enum delivery_verdict verdict = !targets_mark_letter_unverified(&there, &room) ? DELIVERY_NO
                                           : d->trace == NULL
                                               ? delivery_take(d, from, shadow->original, &there)
                                               : take_traced(d, from, shadow, &there);
@@ -204,7 +204,7 @@ static bool send_dead_letter_to_leaf(struct delivery *d, struct origin *from, co
                                      const struct message *m, struct message there)
 {
     struct unchecked_letter room;
-    const bool is_marked = targets_mark_unchecked(&there, &room);
+    const bool is_marked = targets_mark_letter_unverified(&there, &room);
     const bool sent = is_marked && send_to_leaf(d, from, to, m, &there);
     if (is_marked) /* The body then belongs to the copy with the changed headers. */
         body_drop(there.body);

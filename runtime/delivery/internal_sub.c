@@ -75,17 +75,17 @@ static enum delivery_verdict enqueue_message(struct delivery *d, struct origin *
     return DELIVERY_YES;
 }
 
-/* Queues a run of messages. The queue must have no `wants` or `choose` callback. The messages of a run are
- * too small to be shared. */
-static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub, struct message_run run)
+/* Queues a train of messages. The queue must have no `wants` or `choose` callback. The messages of a train
+ * are too small to be shared. */
+static size_t take_train(struct delivery *d, struct origin *from, struct sub *sub, struct message_train train)
 {
     struct internal_sub *box = (struct internal_sub *)sub->target;
     size_t taken = 0;
     assert(box->wants == NULL && box->choose == NULL);
     if (declines(box, from, sub))
         return 0;
-    for (; taken < run.count; taken++) {
-        const struct message m = message_of_run(run, taken);
+    for (; taken < train.count; taken++) {
+        const struct message m = message_of_train(train, taken);
         struct internal_msg *l =
             (taken == 0 ? mailbox_room : mailbox_more_room)(&box->mail, room_for(&m, NULL));
         if (l == NULL)
@@ -98,7 +98,7 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
     return taken;
 }
 
-const struct delivery_ops internal_sub_ops = {.take = enqueue_message, .take_run = take_run};
+const struct delivery_ops internal_sub_ops = {.take = enqueue_message, .take_train = take_train};
 
 /* ---- the owner ---- */
 

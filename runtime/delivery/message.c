@@ -2,11 +2,11 @@
 
 #include "codec/bytes.h"
 #include "codec/sink.h"
-#include "delivery/run.h"
+#include "delivery/train.h"
 
 /* Payloads of this size or more are shared between outboxes. Smaller ones are copied. */
 #define SHARE_MIN 16384
-_Static_assert(RUN_BYTES_MAX <= SHARE_MIN, "no message of a run gets a body");
+_Static_assert(TRAIN_BYTES_MAX <= SHARE_MIN, "no message of a train gets a body");
 
 static inline uint8_t *put(uint8_t *p, slice s)
 {
@@ -125,7 +125,7 @@ static inline uint8_t *put_short(uint8_t *p, slice s)
 
 /* Writes the frame of a small message, as most are. `before` has the headers if they are not part of the
  * item's payload. */
-static inline __attribute__((always_inline)) void frame_small(const struct run_item *m, slice before,
+static inline __attribute__((always_inline)) void frame_small(const struct train_item *m, slice before,
                                                               slice sid, bool hmsg, struct outbox *to,
                                                               struct touched *t)
 {
@@ -170,11 +170,11 @@ static __attribute__((noinline)) void frame_with_headers(struct message *m, slic
         frame_general(m, sid, hmsg, to, t);
         return;
     }
-    const struct run_item item = {.subject = message_shown(m),
-                                  .reply = m->reply,
-                                  .payload = m->data,
-                                  .size_text = m->size_text,
-                                  .hdr_text = m->hdr_text};
+    const struct train_item item = {.subject = message_shown(m),
+                                    .reply = m->reply,
+                                    .payload = m->data,
+                                    .size_text = m->size_text,
+                                    .hdr_text = m->hdr_text};
     frame_small(&item, m->hdr, sid, true, to, t);
 }
 
@@ -185,23 +185,24 @@ void message_frame(struct message *m, slice sid, bool hmsg, struct outbox *to, s
     } else if (m->body != NULL || m->data.len >= SHARE_MIN || hmsg) {
         frame_general(m, sid, hmsg, to, t);
     } else {
-        const struct run_item item = {
+        const struct train_item item = {
             .subject = message_shown(m), .reply = m->reply, .payload = m->data, .size_text = m->size_text};
         frame_small(&item, SLICE_EMPTY, sid, false, to, t);
     }
 }
 
-void message_frame_run(struct message_run run, slice sid, bool headers, struct outbox *to, struct touched *t)
+void message_frame_train(struct message_train train, slice sid, bool headers, struct outbox *to,
+                         struct touched *t)
 {
-    for (size_t i = 0; i < run.count && to->state == OUTBOX_OPEN; i++) {
+    for (size_t i = 0; i < train.count && to->state == OUTBOX_OPEN; i++) {
         /* A local copy lets the compiler assume that writing the frame does not change the item. */
-        const struct run_item item = run.items[i];
+        const struct train_item item = train.items[i];
         if (item.hdr_size == 0) {
             frame_small(&item, SLICE_EMPTY, sid, false, to, t);
         } else if (headers) {
             frame_small(&item, SLICE_EMPTY, sid, true, to, t);
         } else {
-            struct message m = message_of_run(run, i);
+            struct message m = message_of_train(train, i);
             frame_general(&m, sid, false, to, t);
         }
     }

@@ -63,9 +63,9 @@ struct body *message_share(struct message *m);
  * itself. */
 void message_frame(struct message *m, slice sid, bool hmsg, struct outbox *to, struct touched *t);
 
-/* Small messages that have the same receivers (run.h). */
-struct message_run {
-    const struct run_item {
+/* Small messages that have the same receivers (train.h). */
+struct message_train {
+    const struct train_item {
         slice subject, reply;
         slice payload; /* headers and data */
         slice size_text, hdr_text;
@@ -74,9 +74,9 @@ struct message_run {
     size_t count;
 };
 
-static inline struct message message_of_run(struct message_run run, size_t index)
+static inline struct message message_of_train(struct message_train train, size_t index)
 {
-    const struct run_item *i = &run.items[index];
+    const struct train_item *i = &train.items[index];
     return (struct message){.subject = i->subject,
                             .reply = i->reply,
                             .hdr = slice_make(i->payload.ptr, i->hdr_size),
@@ -86,15 +86,15 @@ static inline struct message message_of_run(struct message_run run, size_t index
 }
 
 /* Returns the size of all payloads. */
-static inline size_t message_run_size(struct message_run run)
+static inline size_t message_train_size(struct message_train train)
 {
     size_t size = 0;
-    for (size_t i = 0; i < run.count; i++)
-        size += run.items[i].payload.len;
+    for (size_t i = 0; i < train.count; i++)
+        size += train.items[i].payload.len;
     return size;
 }
 
-/* Like message_frame, for each message of the run. `headers` says whether the client supports headers. */
-void message_frame_run(struct message_run, slice sid, bool headers, struct outbox *to, struct touched *t);
+/* Like message_frame, for each message of the train. `headers` says whether the client supports headers. */
+void message_frame_train(struct message_train, slice sid, bool headers, struct outbox *to, struct touched *t);
 
 #endif

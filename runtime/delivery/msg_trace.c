@@ -200,7 +200,7 @@ static bool send_traced(struct delivery *d, struct origin *from, struct account 
 
 static const struct delivery_ops traced_peers = {.send = send_traced};
 
-/* The other server would name its receivers, so it gets nothing. */
+/* Records the peer in an anonymous trace. It gets no message, because it would name its receivers. */
 static bool note_peer(struct delivery *d, struct origin *, struct account *, const struct delivery_frame *to,
                       struct message *)
 {

@@ -36,7 +36,7 @@ struct msg_trace {
     const struct delivery_ops *ops[DELIVERY_KINDS];
     int64_t began;               /* Unix time in ns */
     struct codec_out fault;      /* The reason why the message was refused at ingress, or empty. */
-    struct codec_out rule;       /* The entry of the permissions that has decided, or empty. */
+    struct codec_out rule;       /* The allow or deny entry that has decided on the message, or empty. */
     struct codec_out events;     /* the JSON of the events after ingress, each preceded by a comma */
     unsigned hops;               /* servers that it was forwarded to; each publishes its own trace */
     slice dest;                  /* the trace destination in the message's current account */
@@ -79,7 +79,6 @@ struct msg_trace_part;
 struct msg_trace_part *msg_trace_part_new(struct msg_trace *t);
 /* Returns whether the message is trace-only and must have no other effect. */
 bool msg_trace_part_only(const struct msg_trace_part *p);
-/* Returns whether the trace has MSG_TRACE_EXPLAIN. */
 bool msg_trace_part_explains(const struct msg_trace_part *p);
 /* [any loop, online] Ends the part; call it exactly once. `event` is a JSON object with a type and time,
  * or empty for no event. */

@@ -31,7 +31,7 @@ static bool matches_any_case(const struct subject_set *set, slice subject)
     return matches;
 }
 
-bool stamp_is_chosen(const struct share *s, slice subject)
+bool stamp_applies_to_subject(const struct share *s, slice subject)
 {
     if (mqtt_stored_topic(subject).len > 0)
         subject = mqtt_stored_topic(subject);
@@ -56,10 +56,11 @@ static struct message *copy_with_stamp(struct message *m, slice value, struct st
 {
     slice lines = m->hdr;
     keep_message(m, room);
-    if (value.len == 0 && !stamp_is_in(lines))
+    if (value.len == 0 && !stamp_is_in_headers(lines))
         return m;
     const slice status = stamp_take_line(&lines);
-    codec_out_put(&room->hdr, status.len == 0 || stamp_is_in(status) ? SLICE_LIT("NATS/1.0") : status);
+    codec_out_put(&room->hdr,
+                  status.len == 0 || stamp_is_in_headers(status) ? SLICE_LIT("NATS/1.0") : status);
     codec_out_put(&room->hdr, SLICE_LIT("\r\n"));
     stamp_put_lines(&room->hdr, lines, value);
     codec_headers_end(&room->hdr);
@@ -72,14 +73,14 @@ static struct message *copy_with_stamp(struct message *m, slice value, struct st
     return &room->message;
 }
 
-struct message *stamp_removed(struct message *m, struct stamped *room)
+struct message *stamp_strip(struct message *m, struct stamped *room)
 {
     return copy_with_stamp(m, SLICE_EMPTY, room);
 }
 
-struct message *stamp_within(struct message *m, size_t limit, struct stamped *room)
+struct message *stamp_strip_if_too_large(struct message *m, size_t limit, struct stamped *room)
 {
-    struct message *plain = message_size(m) > limit ? stamp_removed(m, room) : keep_message(m, room);
+    struct message *plain = message_size(m) > limit ? stamp_strip(m, room) : keep_message(m, room);
     if (plain == NULL || plain == m)
         return m;
     if (slice_eq_str(plain->hdr, "NATS/1.0\r\n\r\n")) {
@@ -92,7 +93,7 @@ struct message *stamp_within(struct message *m, size_t limit, struct stamped *ro
 /* A consumer's delivery has two subjects, and subscribers see the stored one. */
 static bool has_stamped_subject(const struct share *s, const struct message *m)
 {
-    return stamp_is_chosen(s, m->subject) || stamp_is_chosen(s, m->shown);
+    return stamp_applies_to_subject(s, m->subject) || stamp_applies_to_subject(s, m->shown);
 }
 
 struct message *stamp_client_message(const struct share *s, struct message *m, const char *value,
@@ -102,14 +103,14 @@ struct message *stamp_client_message(const struct share *s, struct message *m, c
                            room);
 }
 
-struct message *stamp_from_leaf(const struct share *s, struct message *m, const char *value,
-                                struct stamped *room)
+struct message *stamp_leaf_message(const struct share *s, struct message *m, const char *value,
+                                   struct stamped *room)
 {
     slice stream;
     const bool is_stored = slice_starts(reply_prefix_strip(m->reply), SLICE_LIT("$JS.ACK.")) ||
                            codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nats-Stream"), &stream);
     if (is_inbox(m->subject) && !is_stored)
-        return stamp_removed(m, room);
+        return stamp_strip(m, room);
     return is_inbox(m->subject) ? keep_message(m, room) : stamp_client_message(s, m, value, room);
 }
 
@@ -119,11 +120,12 @@ struct message *stamp_on_import(const struct share *s, struct message *m, const 
     slice earlier;
     /* An account with `stamp_publisher` removes clients' headers, so one for an inbox is a stream's. */
     if (is_inbox(m->subject))
-        return stamp_is_on(from) ? keep_message(m, room) : stamp_removed(m, room);
+        return stamp_is_on(from) ? keep_message(m, room) : stamp_strip(m, room);
     if (from == NULL || !has_stamped_subject(s, m))
-        return stamp_removed(m, room);
+        return stamp_strip(m, room);
     SCOPED_OUT value = {.grow = array_grow_out};
-    if ((stamp_is_chosen(from, before) || (m->shown.len > 0 && stamp_is_chosen(from, m->shown))) &&
+    if ((stamp_applies_to_subject(from, before) ||
+         (m->shown.len > 0 && stamp_applies_to_subject(from, m->shown))) &&
         codec_headers_get_unchecked(m->hdr, SLICE_LIT(STAMP_HEADER), &earlier) && earlier.len > 0 &&
         codec_headers_value_is_valid(earlier)) {
         codec_out_put(&value, earlier);

@@ -20,7 +20,7 @@ static inline bool stamp_is_on(const struct share *s)
 }
 
 /* Returns whether the subject gets the publisher's header. Inboxes and the servers' own subjects never do. */
-bool stamp_is_chosen(const struct share *, slice subject);
+bool stamp_applies_to_subject(const struct share *, slice subject);
 
 /* A copy of a message with another header block. */
 struct stamped {
@@ -37,17 +37,17 @@ struct message *stamp_client_message(const struct share *, struct message *m, co
                                      struct stamped *room);
 /* Sets or removes the header of a leaf connection's message. `value` names its login, or is NULL. A stream's
  * message to an inbox keeps the header. */
-struct message *stamp_from_leaf(const struct share *, struct message *m, const char *value,
-                                struct stamped *room);
+struct message *stamp_leaf_message(const struct share *, struct message *m, const char *value,
+                                   struct stamped *room);
 /* Sets or removes the header of an imported message, which had the subject `before` in the account `from`. A
  * stream's message to an inbox keeps the header. */
 struct message *stamp_on_import(const struct share *, struct message *m, const struct share *from,
                                 slice before, struct stamped *room);
 /* Returns the message without the publisher's header. */
-struct message *stamp_removed(struct message *m, struct stamped *room);
+struct message *stamp_strip(struct message *m, struct stamped *room);
 /* Removes the publisher's header if the message fits into `limit` bytes only without it. It then also removes
  * a header block that has nothing else. Never returns NULL: after an allocation failure the header stays. */
-struct message *stamp_within(struct message *m, size_t limit, struct stamped *room);
+struct message *stamp_strip_if_too_large(struct message *m, size_t limit, struct stamped *room);
 
 void stamp_release(struct stamped *room);
 

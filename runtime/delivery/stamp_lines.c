@@ -45,7 +45,7 @@ static bool begins_stamp(slice text)
 }
 
 /* Some client libraries end a line at a bare CR or LF, so the search does too. */
-bool stamp_is_in(slice hdr)
+bool stamp_is_in_headers(slice hdr)
 {
     for (size_t at = 0; at < hdr.len; at++) {
         if (hdr.ptr[at] != '\r' && hdr.ptr[at] != '\n' &&
@@ -69,7 +69,7 @@ void stamp_put_lines(struct codec_out *out, slice lines, slice value)
     /* Only lines that end in CR LF are removed. The permission checks have read the block already, so text
      * that they took for a part of a value must not become a header. */
     for (slice line; (line = stamp_take_line(&lines)).len > 0;) {
-        if (stamp_is_in(line))
+        if (stamp_is_in_headers(line))
             continue;
         codec_out_put(out, line);
         codec_out_put(out, SLICE_LIT("\r\n"));

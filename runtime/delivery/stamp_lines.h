@@ -13,7 +13,7 @@
 enum { STAMP_NAME_MAX = 1024 };
 
 /* Returns whether any client library might find the publisher's header in this block, or in these lines. */
-bool stamp_is_in(slice hdr);
+bool stamp_is_in_headers(slice hdr);
 
 /* Returns the header's value for a user, which the caller frees, or NULL for an empty or too long name. The
  * name is escaped, so that it cannot end in a remark such as " (leaf node)". `remark` may be empty. */

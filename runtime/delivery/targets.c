@@ -80,7 +80,7 @@ static bool may_schedule(struct targets_check *c, slice hdr)
 {
     const slice target = header_of(hdr, SCHEDULE "Target"), source = header_of(hdr, SCHEDULE "Source");
     const bool administers =
-        targets_administers(c, &(struct targets_call){.prefixes = {SLICE_LIT("$JS.API")}});
+        targets_user_is_stream_admin(c, &(struct targets_call){.prefixes = {SLICE_LIT("$JS.API")}});
     /* Even a strict server checks a schedule's source by the default rule, so that old schedules pass. */
     const enum targets_level reads = c->reads;
     c->reads = TARGETS_DEFAULT;
@@ -105,7 +105,7 @@ static bool passes_all_checks(struct targets_check *c, const struct message *m)
     if ((targets_are_in_headers(m->hdr) && !allows_headers(c, m->hdr)) || !passes_rules_of_grants(c, m) ||
         ((c->targets != TARGETS_UNCHECKED || c->reads != TARGETS_UNCHECKED) && !targets_allow_request(c, m)))
         return false;
-    if (targets_know_reply(c->delivery, c->principal, c->share, m->subject, m->reply) ||
+    if (targets_reply_is_cached(c->delivery, c->principal, c->share, m->subject, m->reply) ||
         targets_may_reply_on(c, m->reply, targets_is_jetstream_subject(reply_prefix_strip(m->subject))))
         return true;
     c->drops_reply = c->leaf_subject.len > 0 && c->targets == TARGETS_DEFAULT;
@@ -166,7 +166,7 @@ struct message targets_put_api_error(const struct targets_check *c, uint8_t room
     return (struct message){.data = codec_out_slice(&out)};
 }
 
-void targets_answer_inbox(const struct targets_check *c, slice reply)
+void targets_publish_api_error(const struct targets_check *c, slice reply)
 {
     uint8_t room[TARGETS_ANSWER_MAX];
     struct message_sizes sizes;
@@ -193,7 +193,7 @@ bool targets_is_published_dead_letter(const struct message *m)
            !targets_is_servers_inbox(m->subject);
 }
 
-bool targets_mark_unchecked(struct message *m, struct unchecked_letter *room)
+bool targets_mark_letter_unverified(struct message *m, struct unchecked_letter *room)
 {
     slice lines = m->hdr;
     (void)stamp_take_line(&lines); /* The first line is dropped, with any text after a bare LF in it. */
@@ -233,7 +233,7 @@ bool targets_allow_dead_letter(struct targets_check *c, slice hdr)
            targets_may_publish(c, "dead letter for", slice_str(redrive), false);
 }
 
-bool targets_allow_site(struct targets_check *c, slice hdr)
+bool targets_allow_dead_letter_domain(struct targets_check *c, slice hdr)
 {
     char text[SUBJECT_MAX];
     const struct permissions *p = c->principal->perms;

@@ -109,7 +109,7 @@ enum { TARGETS_ANSWER_MAX = 6 * TARGETS_REFUSAL_MAX + 256 };
 struct message targets_put_api_error(const struct targets_check *c, uint8_t room[TARGETS_ANSWER_MAX]);
 /* Publishes the API error for a refused request in the user's account, if the reply subject is an inbox that
  * the user may subscribe to. */
-void targets_answer_inbox(const struct targets_check *c, slice reply);
+void targets_publish_api_error(const struct targets_check *c, slice reply);
 
 /* Returns whether a leaf node's message passes with the targets that its frame refers to this server. If not,
  * c->refusal says why. The leaf node's user need not have permissions. */
@@ -168,8 +168,8 @@ static inline bool targets_has_leaf_nodes(const struct account *a)
 
 /* Returns whether an earlier check has shown that the user may name this reply subject. It then cannot lead
  * to the API either. */
-static inline bool targets_know_reply(const struct delivery *d, const struct principal *p,
-                                      const struct share *share, slice subject, slice reply)
+static inline bool targets_reply_is_cached(const struct delivery *d, const struct principal *p,
+                                           const struct share *share, slice subject, slice reply)
 {
     const struct reply_memo *k = p->reply_memo;
     return targets_reply_cache_has(d, k, share, reply) &&
@@ -183,8 +183,8 @@ static inline bool targets_know_reply(const struct delivery *d, const struct pri
 bool targets_find_call(struct delivery *, const struct principal *, slice subject);
 /* Returns whether the message may be a request that delivery_host.judge_request must see. `subject` is
  * mapped, and not empty. The match of the current message stays valid. */
-static inline bool targets_may_be_call(struct delivery *d, const struct principal *p,
-                                       const struct share *share, slice subject)
+static inline bool targets_may_be_api_request(struct delivery *d, const struct principal *p,
+                                              const struct share *share, slice subject)
 {
     return (targets_is_jetstream_subject(subject) || share == NULL || share_may_import(share, subject) ||
             targets_has_leaf_nodes(p->account)) &&
@@ -196,7 +196,7 @@ static inline bool targets_may_be_call(struct delivery *d, const struct principa
 bool targets_go_to_other_account(const struct share *share, slice subject);
 
 /* Returns whether the payload would make an ack a pull. */
-static inline bool targets_asks_for_next(slice data)
+static inline bool targets_ack_is_pull(slice data)
 {
     return slice_starts(data, SLICE_LIT("+NXT"));
 }
@@ -238,7 +238,7 @@ __attribute__((format(printf, 4, 5))) bool targets_refuse(struct targets_check *
 /* Returns whether the user may publish to all of PREFIX + `call`, for one of the request's prefixes. */
 bool targets_may_call(const struct targets_check *, const struct targets_call *, slice call);
 /* Returns whether the user may create and update streams of every name, or for a restore may restore them. */
-bool targets_administers(const struct targets_check *, const struct targets_call *);
+bool targets_user_is_stream_admin(const struct targets_check *, const struct targets_call *);
 
 /* Each of these returns whether the user may make the server act on all subjects of the pattern, and
  * otherwise writes the refusal. With `administers`, only deny entries count. */
@@ -253,9 +253,9 @@ bool targets_may_consume_on(struct targets_check *, const char *what, slice subj
 /* Returns whether the server may read the pattern for the user. With `renames`, subjects change. */
 bool targets_may_read(struct targets_check *, const char *what, slice pattern, bool renames,
                       bool administers);
-/* Returns whether the subscribe deny list hides no subject of the pattern (permissions_find_hidden), and the
- * user could receive no message on them that bypasses that list. */
-bool targets_may_see(struct targets_check *, const char *what, slice pattern, bool renames);
+/* Returns whether the subscribe deny list hides no subject of the pattern (permissions_find_stored_deny), and
+ * the user could receive no message on them that bypasses that list. */
+bool targets_deny_list_allows(struct targets_check *, const char *what, slice pattern, bool renames);
 /* Returns whether only subscribers get what JetStream sends to the subject, and no stream, mapping or import.
  */
 bool targets_reach_only_clients(struct targets_check *, slice subject);
@@ -268,7 +268,7 @@ bool targets_allow_dead_letter(struct targets_check *c, slice hdr);
 /* Returns false if a leaf node's dead letter names a domain that lies elsewhere, unless its user may receive
  * or send the redrives of that domain. A site advertises the API of its domain, as far as its user may
  * subscribe to it. */
-bool targets_allow_site(struct targets_check *c, slice hdr);
+bool targets_allow_dead_letter_domain(struct targets_check *c, slice hdr);
 /* Returns whether the message could be stored, and then be redriven in this account and JetStream domain. A
  * delivery to an inbox cannot, and neither can the dead letter of a consumer elsewhere. */
 bool targets_is_local_dead_letter(const struct message *m, slice account, slice domain);
@@ -281,7 +281,7 @@ struct unchecked_letter {
     struct codec_out hdr;
     struct message_sizes sizes;
 };
-bool targets_mark_unchecked(struct message *m, struct unchecked_letter *room);
+bool targets_mark_letter_unverified(struct message *m, struct unchecked_letter *room);
 /* Returns whether the headers claim to be those of a dead letter. */
 bool targets_is_dead_letter(slice hdr);
 

@@ -23,10 +23,10 @@ static const struct call_row {
              {".STREAM.UPDATE.", TARGETS_CALL_UPDATE, TYPE("stream_update")},
              {".STREAM.SNAPSHOT.", TARGETS_CALL_SNAPSHOT, TYPE("stream_snapshot")},
              {".STREAM.RESTORE.", TARGETS_CALL_RESTORE, TYPE("stream_restore")}};
-enum { READING_CALLS = 3 }; /* the first rows */
+enum { READING_CALLS = 3 }; /* the number of rows at the start of the table that are gets and pulls */
 
-/* Returns the row of the call with which the text begins, or NULL. */
-static const struct call_row *row_of(slice text, bool with_gets)
+/* Returns the table's row for the API request with whose name the text begins, or NULL. */
+static const struct call_row *find_request_row(slice text, bool with_gets)
 {
     if (!with_gets && !slice_starts(text, SLICE_LIT(".STREAM.")) &&
         (!slice_starts(text, SLICE_LIT(".CONSUMER.")) || slice_starts(text, SLICE_LIT(NEXT))))
@@ -38,31 +38,31 @@ static const struct call_row *row_of(slice text, bool with_gets)
     return NULL;
 }
 
-/* Returns the end of the subject from the first call's name on, or an empty slice. Each name has an E. */
-static slice search_call(slice subject, bool with_gets)
+/* Returns the subject from the first API request name on, or an empty slice. It searches for their E. */
+static slice find_request_name(slice subject, bool with_gets)
 {
     if (subject.len == 0 || memchr(subject.ptr, 'E', subject.len) == NULL)
         return SLICE_EMPTY;
     for (size_t at = 1; at < subject.len; at++) {
-        if (subject.ptr[at] == '.' && row_of(slice_from(subject, at), with_gets) != NULL)
+        if (subject.ptr[at] == '.' && find_request_row(slice_from(subject, at), with_gets) != NULL)
             return slice_from(subject, at);
     }
     return SLICE_EMPTY;
 }
 
-/* A call as the API gets it. */
+/* An API request, with the subject on which the API receives it. */
 struct found {
     slice call;             /* the end of its subject, such as ".STREAM.CREATE.S" */
     struct codec_out *copy; /* holds `call` if it has passed an import; NULL: the caller needs no text */
-    bool with_gets;         /* the input: gets and pulls count as calls */
+    bool with_gets;         /* input: gets and pulls count as API requests too */
     bool is_imported, is_uncertain;
 };
 
-static bool is_listed_call(void *found, struct account *, slice subject)
+static bool is_checked_api_request(void *found, struct account *, slice subject)
 {
     struct found *f = found;
-    const slice call = api_guard_call_of(subject);
-    if (row_of(call, f->with_gets) == NULL)
+    const slice call = api_guard_request_suffix(subject);
+    if (find_request_row(call, f->with_gets) == NULL)
         return false;
     if (f->copy != NULL) {
         codec_out_put(f->copy, call);
@@ -82,30 +82,31 @@ static bool goes_to_leaf(struct delivery *d, struct account *a, slice subject)
     return found;
 }
 
-/* If the imports cannot be followed to their end, it returns true with an empty f->call. */
-static bool find_call(struct delivery *d, struct account *a, slice subject, struct found *f)
+/* Returns whether the subject leads to an API request, and fills in *f. If the imports cannot be followed to
+ * their end, it returns true with an empty f->call. */
+static bool find_api_request(struct delivery *d, struct account *a, slice subject, struct found *f)
 {
     const struct share *share = account_share(a);
     subject = reply_prefix_strip(subject);
-    const slice call = api_guard_call_of(subject);
-    if (call.len > 0 && row_of(call, f->with_gets) != NULL) {
+    const slice call = api_guard_request_suffix(subject);
+    if (call.len > 0 && find_request_row(call, f->with_gets) != NULL) {
         f->call = call;
         return true;
     }
     f->is_imported = share != NULL && share_may_import(share, subject) &&
-                     api_guard_leads_to(d, a, subject, is_listed_call, f);
+                     api_guard_leads_to(d, a, subject, is_checked_api_request, f);
     if (f->is_imported)
         return true;
     if (targets_is_jetstream_subject(subject) && (call.len > 0 || targets_is_servers_inbox(subject)))
         return false;
-    f->call = search_call(subject, f->with_gets);
+    f->call = find_request_name(subject, f->with_gets);
     f->is_uncertain = true;
     return f->call.len > 0 && goes_to_leaf(d, a, subject);
 }
 
 bool targets_find_call(struct delivery *d, const struct principal *p, slice subject)
 {
-    return find_call(d, p->account, subject, &(struct found){.with_gets = p->denies_reading});
+    return find_api_request(d, p->account, subject, &(struct found){.with_gets = p->denies_reading});
 }
 
 /* Returns the subject without the call, or an empty slice if a mapping or import has renamed the call. */
@@ -128,13 +129,13 @@ bool targets_go_to_other_account(const struct share *share, slice subject)
 
 /* The server that restores a backup checks its consumers against a record of the user's lists, and no import
  * carries that record. */
-static bool may_restore_there(struct targets_check *c, const struct targets_call *call,
-                              const struct message *m)
+static bool may_restore_through_import(struct targets_check *c, const struct targets_call *call,
+                                       const struct message *m)
 {
     const bool is_unrecorded = call->is_uncertain
                                    ? memchr(slice_ptr(m->data), '{', m->data.len) != NULL
                                    : targets_go_to_other_account(c->share, reply_prefix_strip(m->subject));
-    return c->targets != TARGETS_DEFAULT || !is_unrecorded || targets_administers(c, call) ||
+    return c->targets != TARGETS_DEFAULT || !is_unrecorded || targets_user_is_stream_admin(c, call) ||
            targets_refuse(c, "request", m->subject,
                           "hardening.check_targets: the consumers of a backup cannot be checked through an "
                           "import, so it needs \"STREAM.RESTORE.*\" under the import's prefix in publish");
@@ -142,7 +143,7 @@ static bool may_restore_there(struct targets_check *c, const struct targets_call
 
 static bool judge(struct targets_check *c, const struct message *m, const struct found *f)
 {
-    const struct call_row *row = row_of(f->call, f->with_gets);
+    const struct call_row *row = find_request_row(f->call, f->with_gets);
     if (row == NULL)
         return targets_refuse(c, "request", m->subject, "its way to the JetStream API is too long");
     const slice prefix = prefix_of(m->subject, f->call);
@@ -156,11 +157,11 @@ static bool judge(struct targets_check *c, const struct message *m, const struct
     c->reply_type = row->reply_type;
     codec_subject_token(&call.rest, &call.stream);
     return c->delivery->host->judge_request(c, &call, m) &&
-           (call.kind != TARGETS_CALL_RESTORE || may_restore_there(c, &call, m));
+           (call.kind != TARGETS_CALL_RESTORE || may_restore_through_import(c, &call, m));
 }
 
 /* The ack subject does not tell the prefix of the consumer's API, so the request counts as a local one. */
-static bool judge_next(struct targets_check *c, const struct message *m, slice ack)
+static bool check_next_ack(struct targets_check *c, const struct message *m, slice ack)
 {
     enum { SHORT_ACK_TOKENS = 9 }; /* The long form has a domain and an account before the names. */
     struct targets_call call = {.kind = TARGETS_CALL_NEXT, .prefixes = {API}, .is_local = true};
@@ -177,16 +178,16 @@ bool targets_allow_request(struct targets_check *c, const struct message *m)
     struct found f = {.copy = &copy, .with_gets = c->principal->denies_reading && c->leaf_subject.len == 0};
     const slice subject = reply_prefix_strip(m->subject);
     const bool allowed =
-        m->reply.len > 0 && targets_asks_for_next(m->data) && slice_starts(subject, SLICE_LIT("$JS.ACK."))
-            ? judge_next(c, m, subject)
-            : !find_call(c->delivery, c->principal->account, m->subject, &f) || judge(c, m, &f);
+        m->reply.len > 0 && targets_ack_is_pull(m->data) && slice_starts(subject, SLICE_LIT("$JS.ACK."))
+            ? check_next_ack(c, m, subject)
+            : !find_api_request(c->delivery, c->principal->account, m->subject, &f) || judge(c, m, &f);
     c->is_answerable = !allowed && m->reply.len > 0;
     return allowed;
 }
 
 /* Returns whether `holds` is true of PREFIX + `call`, for one of the request's prefixes. */
-static bool under_a_prefix(const struct targets_check *c, const struct targets_call *request, slice call,
-                           bool (*holds)(const struct permissions *, slice pattern))
+static bool holds_under_any_prefix(const struct targets_check *c, const struct targets_call *request,
+                                   slice call, bool (*holds)(const struct permissions *, slice pattern))
 {
     bool allowed = false;
     for (size_t i = 0; !allowed && i < countof(request->prefixes); i++) {
@@ -199,7 +200,7 @@ static bool under_a_prefix(const struct targets_check *c, const struct targets_c
 
 bool targets_may_call(const struct targets_check *c, const struct targets_call *request, slice call)
 {
-    return under_a_prefix(c, request, call, permissions_publish_all);
+    return holds_under_any_prefix(c, request, call, permissions_publish_all);
 }
 
 /* A deny entry that protects some streams leaves the user an administrator of the others. */
@@ -208,17 +209,17 @@ static bool is_allowed_for_any_name(const struct permissions *p, slice pattern)
     return permissions_publish_allow_covers(p, pattern) && permissions_publish_some(p, pattern);
 }
 
-bool targets_administers(const struct targets_check *c, const struct targets_call *call)
+bool targets_user_is_stream_admin(const struct targets_check *c, const struct targets_call *call)
 {
-    return (under_a_prefix(c, call, SLICE_LIT(".STREAM.CREATE.*"), is_allowed_for_any_name) &&
-            under_a_prefix(c, call, SLICE_LIT(".STREAM.UPDATE.*"), is_allowed_for_any_name)) ||
+    return (holds_under_any_prefix(c, call, SLICE_LIT(".STREAM.CREATE.*"), is_allowed_for_any_name) &&
+            holds_under_any_prefix(c, call, SLICE_LIT(".STREAM.UPDATE.*"), is_allowed_for_any_name)) ||
            (call->kind == TARGETS_CALL_RESTORE &&
-            under_a_prefix(c, call, SLICE_LIT(".STREAM.RESTORE.*"), is_allowed_for_any_name));
+            holds_under_any_prefix(c, call, SLICE_LIT(".STREAM.RESTORE.*"), is_allowed_for_any_name));
 }
 
 static bool is_pull(void *, struct account *, slice subject)
 {
-    return slice_starts(api_guard_call_of(subject), SLICE_LIT(NEXT));
+    return slice_starts(api_guard_request_suffix(subject), SLICE_LIT(NEXT));
 }
 
 /* An ack can also request the next message. */

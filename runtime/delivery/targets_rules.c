@@ -457,14 +457,14 @@ bool targets_may_reply_on(struct targets_check *c, slice reply, bool by_jetstrea
 
 /* ---- reading ---- */
 
-bool targets_may_see(struct targets_check *c, const char *what, slice pattern, bool renames)
+bool targets_deny_list_allows(struct targets_check *c, const char *what, slice pattern, bool renames)
 {
     const struct permissions *p = c->permissions;
-    const slice deny = permissions_find_hidden(p, pattern, !renames);
+    const slice deny = permissions_find_stored_deny(p, pattern, !renames);
     if (deny.len > 0)
         return targets_refuse(c, what, pattern, READS "subscribe has the deny entry \"%.*s\"",
                               LOG_SLICE(deny));
-    return !permissions_deny_data(p) || !permissions_overlap_replies(p, pattern) ||
+    return !permissions_deny_user_subjects(p) || !permissions_overlap_replies(p, pattern) ||
            targets_refuse(c, what, pattern,
                           READS "a user with deny entries may not store its reply_subjects");
 }
@@ -482,13 +482,15 @@ static bool matches_others_replies(const struct targets_check *c, slice pattern)
     char text[SUBJECT_MAX];
     struct codec_out inboxes = codec_out_on(text, sizeof text);
     if (api_guard_is_inbox(pattern) || slice_starts(pattern, SLICE_LIT("_GR_.")))
-        return permissions_guard_inbox(c->permissions, pattern) || !may_subscribe(c, pattern, SLICE_EMPTY);
+        return permissions_inbox_may_be_foreign(c->permissions, pattern) ||
+               !may_subscribe(c, pattern, SLICE_EMPTY);
     const slice rest = slice_eq_str(pattern, ">") ? pattern : slice_from(pattern, 2);
     if (!permissions_begins_with_wildcard(pattern) || !permissions_begins_with_wildcard(rest))
         return false;
     codec_out_put(&inboxes, SLICE_LIT("_INBOX."));
     codec_out_put(&inboxes, rest);
-    return !codec_out_ok(&inboxes) || permissions_guard_inbox(c->permissions, codec_out_slice(&inboxes)) ||
+    return !codec_out_ok(&inboxes) ||
+           permissions_inbox_may_be_foreign(c->permissions, codec_out_slice(&inboxes)) ||
            !may_subscribe(c, codec_out_slice(&inboxes), SLICE_EMPTY);
 }
 
@@ -501,7 +503,7 @@ bool targets_may_read(struct targets_check *c, const char *what, slice pattern, 
                               READS
                               "it includes inboxes, so it needs an entry in subscribe for that prefix of "
                               "inboxes, or a user who may subscribe to everything");
-    if (!targets_may_see(c, what, pattern, renames))
+    if (!targets_deny_list_allows(c, what, pattern, renames))
         return false;
     if (c->reads == TARGETS_STRICT)
         return (codec_subject_is_valid(pattern) && may_subscribe_to_all(p, pattern)) ||

@@ -107,9 +107,9 @@ void fabric_renew_routes(struct fabric *);
 /* [first loop] Announces lame duck mode to each server, so that it stops directing clients here. */
 void fabric_lame_duck(struct fabric *);
 
-/* [any loop, online] Returns whether the account's routes to midge servers have brought all that those sent
- * before they knew this server's interest at the monotonic time `since`. Otherwise it sends PINGs to find
- * out. */
+/* [any loop, online] Returns whether all messages have arrived that the midge servers on the account's routes
+ * sent before they learned this server's interest as of the monotonic time `since`. Otherwise it sends PINGs
+ * to find out. */
 bool fabric_routes_are_drained(const struct account *, int64_t since, struct touched *);
 
 /* [any] Returns the route listen port, or 0 if there is none. */

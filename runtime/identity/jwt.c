@@ -150,7 +150,7 @@ static bool read_header(struct chunks *c, char err[JWT_ERROR_MAX])
         return fail(err, "jwt: unencoded payload option \"b64\" is not supported");
     for (c->alg = NKEY_ML_DSA_87; c->alg != NKEY_CLASSICAL; c->alg--) {
         if (slice_eq_str(h.alg, nkey_alg_name(c->alg)))
-            return nkey_unsupported(c->alg) == NULL || fail(err, nkey_unsupported(c->alg));
+            return nkey_why_unsupported(c->alg) == NULL || fail(err, nkey_why_unsupported(c->alg));
     }
     c->old = equals_ignoring_case(h.alg, "ed25519");
     return c->old || equals_ignoring_case(h.alg, "ed25519-nkey") ||
@@ -432,7 +432,7 @@ static bool verify_ml_dsa(const struct jwt *t, slice public_key)
         return false;
     codec_base64_encode(slice_make(sig, len), CODEC_BASE64_URL_RAW, text);
     return slice_eq(t->signature, slice_make(text, codec_base64_size(len, CODEC_BASE64_URL_RAW))) &&
-           nkey_verify_as(public_key, NKEY_FOR_JWT, t->signed_part, slice_make(sig, len));
+           nkey_verify_for(public_key, NKEY_FOR_JWT, t->signed_part, slice_make(sig, len));
 }
 
 bool jwt_is_signed_by(const struct jwt *t, slice public_key)
@@ -793,13 +793,13 @@ bool jwt_write(struct codec_out *out, const struct jwt_head *head, slice nats, e
 {
     struct nkey_seed whole = {.kind = kind, .alg = NKEY_CLASSICAL};
     memcpy(whole.secret, seed, sizeof whole.secret);
-    const bool ok = jwt_write_as(out, head, nats, &whole);
+    const bool ok = jwt_write_with_seed(out, head, nats, &whole);
     explicit_bzero(&whole, sizeof whole);
     return ok;
 }
 
-bool jwt_write_as(struct codec_out *out, const struct jwt_head *head, slice nats,
-                  const struct nkey_seed *seed)
+bool jwt_write_with_seed(struct codec_out *out, const struct jwt_head *head, slice nats,
+                         const struct nkey_seed *seed)
 {
     uint8_t sig_room[NKEY_SIG_MAX];
     char key[NKEY_TEXT_MAX], issuer[NKEY_ID_MAX], id[ID_TEXT], header[48];

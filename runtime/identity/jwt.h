@@ -137,7 +137,7 @@ struct jwt_head {
 bool jwt_write(struct codec_out *out, const struct jwt_head *head, slice nats, enum codec_nkey_kind kind,
                const uint8_t seed[CODEC_NKEY_KEY]);
 /* Like jwt_write, with a seed of any algorithm. */
-bool jwt_write_as(struct codec_out *out, const struct jwt_head *head, slice nats,
-                  const struct nkey_seed *seed);
+bool jwt_write_with_seed(struct codec_out *out, const struct jwt_head *head, slice nats,
+                         const struct nkey_seed *seed);
 
 #endif

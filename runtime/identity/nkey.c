@@ -38,7 +38,7 @@ bool nkey_verify(const uint8_t key[CODEC_NKEY_KEY], slice message, const uint8_t
 
 /* ---- keys of any algorithm ---- */
 
-const char *nkey_unsupported(enum nkey_alg alg)
+const char *nkey_why_unsupported(enum nkey_alg alg)
 {
     if (alg == NKEY_CLASSICAL)
         return NULL;
@@ -131,7 +131,7 @@ bool nkey_verify_raw(const struct nkey_public *key, enum nkey_purpose purpose, s
     return ok;
 }
 
-bool nkey_verify_as(slice public_key, enum nkey_purpose purpose, slice message, slice sig)
+bool nkey_verify_for(slice public_key, enum nkey_purpose purpose, slice message, slice sig)
 {
     struct nkey_public key;
     return nkey_read_public(public_key, &key) && key.kind != CODEC_NKEY_CURVE &&

@@ -9,7 +9,7 @@ struct trusted_key {
     char *text;
     char id[NKEY_ID_MAX + 1];
     bool strict;
-    int64_t not_before, expires; /* of its operator */
+    int64_t not_before, expires; /* the validity of the key's operator */
 };
 
 struct trust {
@@ -108,8 +108,9 @@ void trust_unref(struct trust *t)
     free(t);
 }
 
-/* Two operators may share a key, so all entries are looked at. `now` is NULL if their times do not count. */
-static bool vouches(const struct trust *t, const struct jwt *j, const int64_t *now)
+/* Returns whether a trusted key has signed the JWT. Two operators may share a key, so all entries are tried.
+ * With a NULL `now`, an operator's expiry does not count. */
+static bool is_signed_by_trusted_key(const struct trust *t, const struct jwt *j, const int64_t *now)
 {
     for (size_t i = 0; (j->algorithms & t->refused) == 0 && i < t->key_count; i++) {
         const struct trusted_key *k = &t->keys[i];
@@ -120,14 +121,14 @@ static bool vouches(const struct trust *t, const struct jwt *j, const int64_t *n
     return false;
 }
 
-bool trust_vouches(const struct trust *t, const struct jwt *signed_jwt)
+bool trust_key_has_signed(const struct trust *t, const struct jwt *signed_jwt)
 {
-    return vouches(t, signed_jwt, NULL);
+    return is_signed_by_trusted_key(t, signed_jwt, NULL);
 }
 
-bool trust_vouches_now(const struct trust *t, const struct jwt *signed_jwt, int64_t now)
+bool trust_valid_key_has_signed(const struct trust *t, const struct jwt *signed_jwt, int64_t now)
 {
-    return vouches(t, signed_jwt, &now);
+    return is_signed_by_trusted_key(t, signed_jwt, &now);
 }
 
 static bool is_strict(const struct trust *t, const struct jwt *account)
@@ -138,8 +139,8 @@ static bool is_strict(const struct trust *t, const struct jwt *account)
     return strict;
 }
 
-bool trust_account_has(const struct trust *t, const struct jwt *account, slice id,
-                       const struct claim_signer **signer)
+bool trust_key_may_sign_users(const struct trust *t, const struct jwt *account, slice id,
+                              const struct claim_signer **signer)
 {
     *signer = jwt_signer(account, id);
     return slice_eq(id, account->key_id) ? !is_strict(t, account) : *signer != NULL;
@@ -148,7 +149,8 @@ bool trust_account_has(const struct trust *t, const struct jwt *account, slice i
 bool trust_account_signed(const struct trust *t, const struct jwt *account, const struct jwt *child,
                           const struct claim_signer **signer)
 {
-    return trust_account_has(t, account, child->issuer, signer) && (child->algorithms & t->refused) == 0 &&
+    return trust_key_may_sign_users(t, account, child->issuer, signer) &&
+           (child->algorithms & t->refused) == 0 &&
            (*signer == NULL || !(*signer)->scoped || child->kind == JWT_USER) &&
            jwt_is_signed_by(child, *signer != NULL ? (*signer)->public_key : account->key);
 }
@@ -185,7 +187,7 @@ slice trust_sentinel_text(const struct trust *t)
 const char *trust_account_fault(const struct trust *t, const struct jwt *account, int64_t now)
 {
     struct check c = {0};
-    if (!trust_vouches(t, account))
+    if (!trust_key_has_signed(t, account))
         return "it is not signed by a trusted operator";
     check_jwt(&c, account);
     if (c.blocking > 0)

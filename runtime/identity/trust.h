@@ -28,17 +28,17 @@ struct trust *trust_ref(struct trust *t);
 void trust_unref(struct trust *t); /* the last reference frees it; NULL is allowed */
 
 /* Returns whether a key that may sign account JWTs has signed this one. Its operator may have expired. */
-bool trust_vouches(const struct trust *t, const struct jwt *signed_jwt);
-/* Like trust_vouches, but the key's operator must also be valid at `now`. An expired operator's accounts and
- * connections go on, but it admits nothing new. */
-bool trust_vouches_now(const struct trust *t, const struct jwt *signed_jwt, int64_t now);
+bool trust_key_has_signed(const struct trust *t, const struct jwt *signed_jwt);
+/* Like trust_key_has_signed, but the key's operator must also be valid at `now`. An expired operator's
+ * accounts and connections go on, but it admits nothing new. */
+bool trust_valid_key_has_signed(const struct trust *t, const struct jwt *signed_jwt, int64_t now);
 
 /* Returns whether the key with this ID may sign users of the account. Sets *signer to its entry among the
  * signing keys, or to NULL. If the account or its operator is strict, the account's own key may not sign. */
-bool trust_account_has(const struct trust *t, const struct jwt *account, slice id,
-                       const struct claim_signer **signer);
+bool trust_key_may_sign_users(const struct trust *t, const struct jwt *account, slice id,
+                              const struct claim_signer **signer);
 /* Returns whether a key of the account has signed `child` and may do so: a scoped key signs only users. Sets
- * *signer as trust_account_has does. */
+ * *signer as trust_key_may_sign_users does. */
 bool trust_account_signed(const struct trust *t, const struct jwt *account, const struct jwt *child,
                           const struct claim_signer **signer);
 /* Returns whether `account` is pinned, or there is no such list. */

@@ -27,7 +27,7 @@
 enum {
     SUBLIST_SLOTS_MAX = 256,      /* loops and other readers with a scratch */
     SUBLIST_BATCH = 256,          /* removals, or subjects told anew, under one hold of the lock */
-    SUBLIST_PREFETCH_RUN = 16,    /* changes for which a caller prefetches at a time */
+    SUBLIST_PREFETCH_MAX = 16,    /* changes for which a caller prefetches at a time */
     SUBLIST_CACHE_ENTRIES = 1024, /* cached subjects of one scratch, for all accounts together */
     SUBLIST_REMEMBERED_MAX =
         124,               /* bytes of a subject that a result remembers; longer ones are matched anew */
@@ -178,7 +178,7 @@ int sublist_insert(struct sublist *sl, struct epoch_reader *r, struct sub *s);
 
 /* [online reader] Prefetches the slot that inserting or removing a literal subscription to `subject` will
  * read. In a large sublist that cache miss costs more than the rest of the change, unless it overlaps with
- * others: call this for up to SUBLIST_PREFETCH_RUN subjects, and then make their changes. */
+ * others: call this for up to SUBLIST_PREFETCH_MAX subjects, and then make their changes. */
 void sublist_prefetch(const struct sublist *sl, slice subject);
 /* [online reader] The same for several subscriptions that are not SUB_REMOTE. It also lets the edge hook
  * prefetch. */

@@ -30,7 +30,7 @@ static const struct mqtt_events events = {.session_ended = mqtt_reaper_inherit,
 /* The catalog and the subscriptions of its replicas show $MQTT_msgs even while it has no leader. */
 static bool domain_has_store(struct delivery *d, struct account *a)
 {
-    return mqtt_store_listens(d, a) ||
+    return mqtt_store_has_leader_or_relay(d, a) ||
            d->host->captures(d->host, a->name, SLICE_LIT(QUEUES_TOPICS "_")) == DELIVERY_CAPTURED ||
            mqtt_has_marker(d, a, MQTT_TARGET_REPLICA, MQTT_NO_HASH, SLICE_EMPTY);
 }

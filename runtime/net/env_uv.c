@@ -72,12 +72,12 @@ struct real_loop {
     uv_prepare_t turn_end;
     uv_timer_t idle_check;
     unsigned turns;       /* that have ended since `idle_check` was started */
-    struct lender lender; /* of a worker */
-    int64_t woken_at;     /* a worker's: when a wake-up has begun this turn, or 0 */
+    struct lender lender; /* Only a worker uses this (lending.h). */
+    int64_t woken_at;     /* for a worker: when a wake-up began this turn, or 0 */
     struct borrower borrower;
     bool wakes_workers;       /* this connection loop has woken a worker that it could have borrowed */
-    bool may_borrow;          /* it borrows the first worker that it wakes now */
-    struct real_loop *wanted; /* that worker */
+    bool may_borrow;          /* this connection loop runs the turn of the first worker that it wakes now */
+    struct real_loop *wanted; /* the worker whose turn this connection loop is about to run */
     atomic_bool stopping;
     bool stopped;  /* `stop` has run */
     bool in_timer; /* the timer's handler runs */
@@ -105,7 +105,7 @@ struct real_pipe {
 
 static const struct env_ops real_ops;
 
-static _Thread_local struct real_loop *own_connection_loop; /* NULL on other threads */
+static _Thread_local struct real_loop *own_connection_loop; /* NULL on other threads than connection loops */
 
 /* ---- clocks and chance ---- */
 
@@ -209,7 +209,7 @@ static void on_idle_check(uv_timer_t *t)
         l->env->on_idle();
 }
 
-/* [a borrower] `stop` is left to the worker's own thread. */
+/* Runs a worker's turn on a connection loop's thread. `stop` is left to the worker's own thread. */
 static int run_borrowed_turn(struct lender *lender)
 {
     struct real_loop *l = CONTAINER_OF(lender, struct real_loop, lender);
@@ -221,8 +221,8 @@ static int run_borrowed_turn(struct lender *lender)
     return atomic_load(&l->stopping) ? 0 : uv_backend_timeout(&l->uv);
 }
 
-/* Returns false if the worker has not lent its loop. */
-static bool lend(struct real_loop *l)
+/* Lets connection loops run this worker's turns while it waits (lending.h). Returns false if it has not. */
+static bool lend_worker_loop(struct real_loop *l)
 {
     if (l->woken_at == 0 && l->lender.last_turn == 0)
         return false;
@@ -249,14 +249,14 @@ static void on_turn_end(uv_prepare_t *p)
         uv_timer_start(&l->idle_check, on_idle_check, IDLE_PERIOD_MS, 0);
     if (atomic_load(&l->borrower.is_back))
         uv_stop(&l->uv);
-    if (!lend(l) && uv_backend_timeout(&l->uv) != 0)
+    if (!lend_worker_loop(l) && uv_backend_timeout(&l->uv) != 0)
         busy_poll(&l->busy_poll, &l->env->pollers, &l->wakeup, uv_backend_fd(&l->uv));
     if (!wakeup_may_sleep(&l->wakeup))
         uv_idle_start(&l->wake_again, on_wake_again);
 }
 
-/* [the thread of the worker whose turn holds this loop's own] */
-static void stand_in(struct borrower *b)
+/* Runs this connection loop on a worker's thread, while its own thread is stuck in that worker's turn. */
+static void run_borrowers_loop(struct borrower *b)
 {
     struct real_loop *l = CONTAINER_OF(b, struct real_loop, borrower);
     while (!atomic_load(&b->is_back) && uv_run(&l->uv, UV_RUN_ONCE) != 0) {
@@ -265,7 +265,7 @@ static void stand_in(struct borrower *b)
         l->handler.turn_end(l->ctx);
 }
 
-/* Ends the turn outside of libuv, where a stand-in can take the loop over. */
+/* Ends the turn outside of libuv, where a worker's thread can take over, and then runs that worker's turn. */
 static void end_turn_and_borrow(struct real_loop *l)
 {
     wakeup_note_awake(&l->wakeup);
@@ -352,7 +352,7 @@ static int real_loop_new(struct env *e, const struct env_loop_handler *h, void *
     uv_prepare_init(&l->uv, &l->turn_end);
     uv_prepare_start(&l->turn_end, on_turn_end);
     lender_init(&l->lender, &l->wakeup, run_borrowed_turn);
-    l->borrower = (struct borrower){.wakeup = &l->wakeup, .stand_in = stand_in};
+    l->borrower = (struct borrower){.wakeup = &l->wakeup, .stand_in = run_borrowers_loop};
     *out = &l->base;
     rc = start_thread(&l->thread, loop_main, l);
     if (rc < 0) {

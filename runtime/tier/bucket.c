@@ -78,8 +78,8 @@ static uint64_t device_of(struct disk *disk, const char *path)
     return st.inode >> 32;
 }
 
-/* Returns whether the root lies on the root file system, although it is hardly meant to: it is below a
- * directory for mount points, or the store has a volume of its own, as in a container. */
+/* Returns whether the root lies on the root file system, although that is probably not intended: it is below
+ * a directory for mount points, or the store has a volume of its own, as in a container. */
 static bool looks_unmounted(const struct directory *d)
 {
     uint64_t system = device_of(d->disk, "/");
@@ -91,7 +91,7 @@ static bool looks_unmounted(const struct directory *d)
 
 /* Returns true if the marker file may be created in the root. Before a server's first put, a missing marker
  * cannot reveal a missing mount, so fstab and the file systems are checked instead. `midge tier init` has no
- * witness directory, and accepts any root. */
+ * local directory that records the first put, and accepts any root. */
 static bool may_mark(const struct directory *d, struct bucket_error *e)
 {
     char point[DISK_PATH_MAX];

@@ -60,8 +60,8 @@ static void fail(struct key_check *c, const char *what, const char *before, cons
 
 static void check_support(struct key_check *c, const char *what, enum nkey_alg alg)
 {
-    if (nkey_unsupported(alg) != NULL)
-        fail(c, what, "cannot be used: ", nkey_unsupported(alg));
+    if (nkey_why_unsupported(alg) != NULL)
+        fail(c, what, "cannot be used: ", nkey_why_unsupported(alg));
 }
 
 /* Checks that the key's algorithm is allowed. No client could log in if that of a signing key were not. */

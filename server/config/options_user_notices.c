@@ -3,12 +3,12 @@
 
 #define SEE " (docs/security.md)"
 
-static bool may_call_some(const struct permissions *p, const char *local, const char *in_domain)
+static bool may_call_some_api(const struct permissions *p, const char *local, const char *in_domain)
 {
     return permissions_publish_some(p, slice_str(local)) ||
-           permissions_call_some_domain(p, slice_str(in_domain));
+           permissions_allow_some_domain_api(p, slice_str(in_domain));
 }
-#define MAY_CALL_SOME(p, call) may_call_some(p, "$JS.API." call, "$JS.*.API." call)
+#define MAY_CALL_SOME(p, call) may_call_some_api(p, "$JS.API." call, "$JS.*.API." call)
 
 static bool is_allowed_for_any_name(const struct permissions *p, slice pattern)
 {
@@ -38,7 +38,7 @@ static void note_streams(struct opt_reader *r, const char *name, const struct pe
     const bool configures = MAY_CALL_SOME(p, "STREAM.CREATE.*") || MAY_CALL_SOME(p, "STREAM.UPDATE.*") ||
                             MAY_CALL_SOME(p, "STREAM.RESTORE.*");
     if (administers && ((checks_targets && permissions_find_deny(p, true, SLICE_LIT(">"), true).len > 0) ||
-                        (checks_reads && permissions_deny_data(p))))
+                        (checks_reads && permissions_deny_user_subjects(p))))
         opt_notice(
             r, NULL,
             "the deny entries of user %s also apply to the streams and consumers that it configures" SEE,
@@ -72,7 +72,7 @@ static void note_user(struct opt_reader *r, const struct user_config *u, bool re
     if (!has_grants && reaches_streams)
         note_streams(r, name, p);
     if (reaches_streams && (has_grants || !h->ignore_reads) && u->permissions->subscribe.deny.count > 0 &&
-        permissions_deny_data(p) && MAY_CALL_SOME(p, ">"))
+        permissions_deny_user_subjects(p) && MAY_CALL_SOME(p, ">"))
         opt_notice(
             r, NULL,
             "the subscribe deny entries of user %s also withhold the stored messages that it pulls or gets, "
@@ -80,7 +80,7 @@ static void note_user(struct opt_reader *r, const struct user_config *u, bool re
             "instead "
             "if it needs them" SEE,
             name);
-    if (has_grants && permissions_guard_inbox(p, SLICE_LIT("_INBOX.>")) &&
+    if (has_grants && permissions_inbox_may_be_foreign(p, SLICE_LIT("_INBOX.>")) &&
         permissions_receive(p, SLICE_LIT("_INBOX.>"), SLICE_EMPTY))
         opt_notice(
             r, NULL,

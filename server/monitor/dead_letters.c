@@ -11,7 +11,7 @@ enum {
     /* The headers of a larger stream are not read, because that would hold up its loop and fill its cache. */
     READ_MESSAGES_MAX = 16384,
     READ_BYTES_MAX = 16 << 20,
-    /* With more consumers, such a stream does not count the subject of each. */
+    /* With more consumers than this, a large stream does not count the dead letters on each one's subject. */
     COUNTS_MAX = 64,
     BATCH = 64,
 };
@@ -76,7 +76,7 @@ void dead_letter_subjects_find(struct dead_letter_subjects *d, const struct js_n
     }
 }
 
-/* Returns the stream's part of the views. The result owns nothing. */
+/* Returns those of the views that belong to the stream. The result owns nothing. */
 static struct dead_letter_subjects views_of(const struct dead_letter_subjects *d,
                                             const struct js_stream_figures *f)
 {
@@ -120,7 +120,7 @@ static bool count_by_headers(const struct dead_letter_subjects *own, struct stor
         for (size_t i = 0; i < count; i++) {
             if (!dead_copy_is_from(batch[i].hdr, key.account, domain))
                 continue;
-            dead_copy_names(batch[i].hdr, &key.origin, &key.consumer);
+            dead_copy_read_origin(batch[i].hdr, &key.origin, &key.consumer);
             const struct js_dead_letter_view *v =
                 bsearch(&key, own->views, own->count, sizeof key, compare_consumers);
             if (v != NULL)

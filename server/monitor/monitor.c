@@ -312,7 +312,7 @@ bool monitor_listen(struct monitor *m)
     }
     struct http_config config = {.loops = m->config.host->loops,
                                  .log = log_of(m),
-                                 .guard = exposure_guard(m->config.host, OPT_PORT_MONITORING),
+                                 .guard = exposure_listener_guard(m->config.host, OPT_PORT_MONITORING),
                                  .tls = get_tls_context,
                                  .answer = on_request,
                                  .ctx = m};

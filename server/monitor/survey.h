@@ -175,7 +175,7 @@ const char *survey_state_name(enum survey_state state);
 /* Returns the state that the problem gives an item, or SURVEY_OK. */
 enum survey_state survey_state_of(enum problem);
 /* Returns whether the survey has data of other servers that the port may no longer show. */
-bool survey_shows_too_much(const struct survey *s, const struct monitor *m);
+bool survey_has_guarded_data(const struct survey *s, const struct monitor *m);
 /* [any] Releases a reference to the survey. NULL is allowed. */
 void survey_drop(struct survey *s);
 

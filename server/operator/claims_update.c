@@ -89,7 +89,7 @@ static void update(struct claims_call *c, struct jwt_account_work *w, struct jwt
     check_jwt(&check, t);
     if (c->account.len > 0 && !slice_eq(c->account, t->subject)) {
         set_status(c, c->account, say->error, "subject does not match jwt content");
-    } else if (!trust_vouches_now(w->set->trust, t, w->now)) {
+    } else if (!trust_valid_key_has_signed(w->set->trust, t, w->now)) {
         set_status(c, t->subject, say->error, UNTRUSTED);
     } else if (say->skipped != NULL && jwt_account_set_find(w->set, t->subject) == NULL &&
                !(is_dir_resolver(w) && resolver_has(w->resolver, t->subject))) {
@@ -160,7 +160,7 @@ static const char *delete_request_error(const struct claims *c, const struct jwt
         return "delete must be enabled in server config";
     if (!slice_eq(t->issuer, t->subject))
         return "not self signed";
-    if (!trust_vouches_now(w->set->trust, t, w->now))
+    if (!trust_valid_key_has_signed(w->set->trust, t, w->now))
         return "not trusted";
     if (t->not_before > w->now)
         return "delete claim is not yet valid";
@@ -400,7 +400,7 @@ static void run_list(struct claims_call *c, struct jwt_account_work *w)
 static struct jwt *keep_newest(const struct jwt_account_work *w, slice text, struct jwt *t,
                                char err[JWT_ERROR_MAX])
 {
-    const char *why = !trust_vouches_now(w->set->trust, t, w->now)
+    const char *why = !trust_valid_key_has_signed(w->set->trust, t, w->now)
                           ? UNTRUSTED
                           : resolver_save(w->resolver, text, t, true, w->now);
     struct jwt *newest = NULL;

@@ -196,7 +196,8 @@ static bool read_issue_time(const struct resolver *r, slice account, const char 
     const bool is_absent = !is_dir_resolver(r) || !nkey_is_id(account, CODEC_NKEY_ACCOUNT) ||
                            disk_stat(r->disk, path, &st) == -ENOENT;
     const bool ok = is_absent || read_any_jwt(r, account, suffix, &t);
-    *issued = t != NULL && (!slice_eq(t->subject, account) || trust_vouches(r->trust, t)) ? t->issued : NEVER;
+    *issued = t != NULL && (!slice_eq(t->subject, account) || trust_key_has_signed(r->trust, t)) ? t->issued
+                                                                                                 : NEVER;
     jwt_unref(t);
     return ok;
 }
@@ -272,9 +273,9 @@ static bool stored_jwt_wins(const struct resolver *r, const struct kept *k, slic
         return true;
     const slice stored = k->text != NULL ? slice_make(k->text->bytes, k->text->len) : slice_make(file, len);
     struct jwt *t = jwt_read_generic(stored, err);
-    const bool wins = t != NULL
-                          ? trust_vouches(r->trust, t) && (k->issued > issued || slice_cmp(stored, text) > 0)
-                          : strcmp(err, "out of memory") == 0;
+    const bool wins =
+        t != NULL ? trust_key_has_signed(r->trust, t) && (k->issued > issued || slice_cmp(stored, text) > 0)
+                  : strcmp(err, "out of memory") == 0;
     jwt_unref(t);
     free(file);
     return wins;
@@ -360,8 +361,9 @@ static int keep_request(struct resolver *r, slice account, slice request, int64_
     if (!read_any_jwt(r, account, DELETED, &old))
         return -EIO;
     const bool is_request = old != NULL && !slice_eq(old->subject, account);
-    const bool stays = is_request ? old->issued >= issued
-                                  : old != NULL && old->issued > issued && trust_vouches(r->trust, old);
+    const bool stays = is_request
+                           ? old->issued >= issued
+                           : old != NULL && old->issued > issued && trust_key_has_signed(r->trust, old);
     jwt_unref(old);
     return stays ? 0 : write_file(r, account, DELETED, request);
 }
@@ -394,7 +396,7 @@ uint8_t *resolver_delete_request_of(const struct resolver *r, slice account, siz
     struct jwt *t = read_account(r, account, DELETED, &text, len) < 0 || text == NULL
                         ? NULL
                         : jwt_read_generic(slice_make(text, *len), err);
-    const bool is_request = t != NULL && slice_eq(t->subject, t->issuer) && trust_vouches(r->trust, t);
+    const bool is_request = t != NULL && slice_eq(t->subject, t->issuer) && trust_key_has_signed(r->trust, t);
     jwt_unref(t);
     if (is_request)
         return text;
@@ -558,7 +560,7 @@ static bool open_resolver_dir(struct resolver *r, int64_t now, char err[RESOLVER
 static bool is_trusted(const struct resolver *r, const struct jwt_text *text)
 {
     struct jwt *t = jwt_text_read(text);
-    const bool trusted = t != NULL && trust_vouches(r->trust, t);
+    const bool trusted = t != NULL && trust_key_has_signed(r->trust, t);
     jwt_unref(t);
     return trusted;
 }

@@ -65,7 +65,7 @@ static void put_answer(struct user_info *u, const struct origin *from, const str
 
 struct scan_request {
     struct user_info *info;
-    struct delivery *delivery; /* of the requestor's loop */
+    struct delivery *delivery; /* the delivery state of the requestor's loop */
     slice reply;
     slice account; /* The reply lists the problems of this account. If it is empty, so is the reply. */
     uint8_t bytes[];

@@ -49,7 +49,7 @@ static bool admits(const struct net_guard *g, struct net_loop *l, struct env_pip
     return false;
 }
 
-struct net_guard exposure_guard(struct client_host *h, enum opt_port_kind kind)
+struct net_guard exposure_listener_guard(struct client_host *h, enum opt_port_kind kind)
 {
     return (struct net_guard){.admits = admits, .ctx = h, .kind = kind};
 }

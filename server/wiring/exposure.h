@@ -13,7 +13,7 @@
 #include "server/config/options.h"
 
 /* Returns the guard for the listener of a port. It points to the host. */
-struct net_guard exposure_guard(struct client_host *, enum opt_port_kind);
+struct net_guard exposure_listener_guard(struct client_host *, enum opt_port_kind);
 
 /* Returns true if `address` is public, and then logs that the port refuses the peer. */
 bool exposure_refuses(struct client_host *, enum opt_port_kind, const char *address);

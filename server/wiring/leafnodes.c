@@ -144,7 +144,7 @@ static bool joins(void *js, bool same_domain)
 
 static bool is_apart_from_hub(void *js)
 {
-    return js_node_is_apart(js);
+    return js_node_is_apart_from_hub(js);
 }
 
 static void reached(void *js, slice account, bool there)

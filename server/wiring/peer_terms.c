@@ -14,6 +14,6 @@ struct link_params peer_terms(struct client_host *h, unsigned kind)
                                 .dial_reports = h->dial_reports,
                                 .slow_count = &h->slow_links[kind],
                                 .stale_count = &h->stale_links[kind],
-                                .guard = exposure_guard(h, ports[kind]),
+                                .guard = exposure_listener_guard(h, ports[kind]),
                                 .watch = &h->link_settings[kind]};
 }

@@ -207,7 +207,7 @@ int websocket_server_listen(struct websocket_server *s, const struct options *o)
         return 0;
     uint16_t port = l->port < 0 ? 0 : (uint16_t)l->port;
     s->listener = net_listener_new(s->clients->loops, &handler, s);
-    net_listener_guard(s->listener, exposure_guard(s->clients, OPT_PORT_WEBSOCKET));
+    net_listener_guard(s->listener, exposure_listener_guard(s->clients, OPT_PORT_WEBSOCKET));
     int bound = net_listener_open_host(s->listener, s->clients->env, (const char *)l->host.ptr, port);
     if (bound < 0) {
         log_ftl(s->clients->log, "Unable to listen for websocket connections: listen tcp %.*s:%u: bind: %s",

@@ -1,6 +1,6 @@
 /* Messages between clusters: docs/spec/fabric.md 4.9 and 4.10. */
 #include "delivery/receivers.h"
-#include "delivery/run.h"
+#include "delivery/train.h"
 #include "delivery/stamp.h"
 #include "delivery/api_guard.h"
 #include "fabric/link/frame.h"
@@ -95,7 +95,7 @@ static bool send_to(struct gateway *g, struct delivery *d, struct account *a, co
     return sent;
 }
 
-/* Returns the connection to the cluster whose hash a mapped reply has, or NULL. */
+/* Returns the gateway to the cluster that the reply's `_GR_.` prefix names, or NULL. */
 static struct gateway *gateway_of_reply(const struct gateways *gs, slice subject)
 {
     const struct gateway_set *set = gateways_now(gs);
@@ -125,19 +125,19 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
 }
 
 /* A request is left to send_to, because its reply may need a prefix. */
-static size_t send_run(struct delivery *d, struct origin *, struct account *a, struct delivery_peer *to,
-                       struct message_run run)
+static size_t send_train(struct delivery *d, struct origin *, struct account *a, struct delivery_peer *to,
+                         struct message_train train)
 {
     struct gateway *g = gateway_of(link_of_peer(to));
     size_t count = 0, pending;
     if (!g->headers || has_other_jetstream(g) ||
-        frame_stamp_limit(&g->link, g->peer_is_midge) < RUN_BYTES_MAX)
+        frame_stamp_limit(&g->link, g->peer_is_midge) < TRAIN_BYTES_MAX)
         return 0;
-    while (count < run.count && run.items[count].reply.len == 0)
+    while (count < train.count && train.items[count].reply.len == 0)
         count++;
-    return count == 0
-               ? 0
-               : link_send_run(&g->link, d, a, a->name, (struct message_run){run.items, count}, &pending);
+    return count == 0 ? 0
+                      : link_send_train(&g->link, d, a, a->name, (struct message_train){train.items, count},
+                                        &pending);
 }
 
 /* ---- responses to this cluster's requests ---- */
@@ -158,7 +158,7 @@ static bool is_for_own_cluster(const struct gateways *gs, slice subject)
     return slice_eq_str(slice_make(subject.ptr + MAPPED_REPLY_CLUSTER, MAPPED_REPLY_HASH), gs->cluster.text);
 }
 
-/* Returns the route on which a mapped reply for this cluster goes on, or NULL if it is published here. */
+/* Returns the route that forwards a `_GR_.` reply within this cluster, or NULL if it is published here. */
 static struct route *route_of_reply(const struct gateways *gs, const struct origin *from, struct account *a,
                                     slice subject)
 {
@@ -188,8 +188,8 @@ bool gateways_route_mapped_reply(struct gateways *gs, struct delivery *d, struct
 
 /* ---- surveys (delivery/receivers.h) ---- */
 
-static void survey(struct delivery *d, const struct origin *, struct account *a, const struct sub *sub,
-                   slice subject, struct survey *s)
+static void survey_gateway(struct delivery *d, const struct origin *, struct account *a,
+                           const struct sub *sub, slice subject, struct survey *s)
 {
     struct delivery_peer *to = (struct delivery_peer *)sub->target;
     struct gateway *g =
@@ -214,13 +214,13 @@ static void survey_mapped_reply(struct delivery *d, const struct origin *from, s
 
 const struct delivery_ops gateway_delivery_ops = {.send = send_message,
                                                   .note = link_note_to_peer,
-                                                  .send_run = send_run,
-                                                  .survey = survey,
+                                                  .send_train = send_train,
+                                                  .survey = survey_gateway,
                                                   .survey_mapped_reply = survey_mapped_reply};
 
 /* ---- from the peer ---- */
 
-struct account *gateway_account_of_run(struct link *l, slice account, struct origin *from)
+struct account *gateway_account_of_train(struct link *l, slice account, struct origin *from)
 {
     struct gateway *g = gateway_of(l);
     *from = (struct origin){.from = FROM_GATEWAY, .self = &l->peer};

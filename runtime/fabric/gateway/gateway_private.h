@@ -265,8 +265,8 @@ void gateways_optimistic(void *ctx, struct delivery *d, struct account *a, slice
 
 /* The link_kind callback that publishes a message from the peer. */
 void gateway_on_message(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
-/* The link_kind callback that admits a run. */
-struct account *gateway_account_of_run(struct link *l, slice account, struct origin *from);
+/* The link_kind callback that admits a train. */
+struct account *gateway_account_of_train(struct link *l, slice account, struct origin *from);
 
 static inline struct gateway *gateway_of(struct link *l)
 {

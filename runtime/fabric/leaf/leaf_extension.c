@@ -64,7 +64,7 @@ static void redial_wrong_extensions(const struct leaf_nodes *n)
     }
 }
 
-void leaf_extension_meet_system_hub(struct leaf *f, slice domain)
+void leaf_extension_on_system_login(struct leaf *f, slice domain)
 {
     struct leaf_nodes *n = leaf_nodes_of(f);
     if (!slice_eq(domain, n->options.info.domain))

@@ -14,7 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Returns whether only the permission lists apply to the subject, so that it may be part of a run. Every
+/* Returns whether only the permission lists apply to the subject, so that it may be part of a train. Every
  * subject with special rules begins with $ or _: MQTT's, JetStream's, and the prefixes of replies. */
 static bool is_ordinary(slice subject)
 {
@@ -23,7 +23,7 @@ static bool is_ordinary(slice subject)
 
 /* ---- to the peer ---- */
 
-static bool has_one_inbox(const struct leaf *f, struct sub *const *subs, uint32_t count)
+static bool has_single_inbox_subscription(const struct leaf *f, struct sub *const *subs, uint32_t count)
 {
     bool found = false;
     for (uint32_t i = 0; !found && i < count; i++)
@@ -32,21 +32,21 @@ static bool has_one_inbox(const struct leaf *f, struct sub *const *subs, uint32_
 }
 
 /* Returns whether the subject lies in the shared inbox, and the peer has only subscriptions that are too wide
- * for it (permissions_guard_inbox). */
-static bool is_kept_from_inbox(struct delivery *d, struct leaf *f, struct account *a, slice subject)
+ * for it (permissions_inbox_may_be_foreign). */
+static bool is_too_wide_for_inbox(struct delivery *d, struct leaf *f, struct account *a, slice subject)
 {
-    if (!permissions_guard_inbox(leaf_rules_user(leaf_rules_of(f)), subject) ||
+    if (!permissions_inbox_may_be_foreign(leaf_rules_user(leaf_rules_of(f)), subject) ||
         !slice_starts(reply_prefix_strip(subject), SLICE_LIT("_INBOX")) ||
         (leaf_hardening(f)->ignore_reads && !permissions_have_grants(leaf_rules_user(leaf_rules_of(f)))))
         return false;
     const struct sublist_result *r = delivery_match_inside(d, a, subject);
-    bool found = has_one_inbox(f, r->plain, r->plain_count);
+    bool found = has_single_inbox_subscription(f, r->plain, r->plain_count);
     for (uint32_t i = 0; !found && i < r->group_count; i++)
-        found = has_one_inbox(f, r->groups[i].members, r->groups[i].count);
+        found = has_single_inbox_subscription(f, r->groups[i].members, r->groups[i].count);
     return !found;
 }
 
-/* All groups of the frame have passed `accepts`, so only the first is checked. */
+/* All queue groups of the frame have passed `accepts`, so only the first is checked here. */
 bool leaf_peer_may_receive(struct delivery *d, struct account *a, const struct delivery_frame *to,
                            const struct message *m)
 {
@@ -54,7 +54,7 @@ bool leaf_peer_may_receive(struct delivery *d, struct account *a, const struct d
     slice topic = leaf_rules_topic(m);
     slice queue = to->group_count > 0 ? to->groups[0] : SLICE_EMPTY;
     bool allowed = !leaf_withholds_mqtt_state(f, d, m->subject, topic) &&
-                   !is_kept_from_inbox(d, f, a, m->subject) &&
+                   !is_too_wide_for_inbox(d, f, a, m->subject) &&
                    leaf_may_get(f, m->subject, queue, topic, d->loop->now);
     if (!allowed)
         leaf_withhold(f, d, a, m->subject, queue, topic);
@@ -103,7 +103,7 @@ static bool send_checked(struct delivery *d, struct origin *from, struct account
     return leaf_send_frame(d, from, a, to, error != NULL ? error : m);
 }
 
-/* A midge server takes a stamp beyond its max_payload, as one of the headers that servers add. */
+/* A midge server accepts the publisher's header (stamp.h) beyond its max_payload. */
 static bool send_message(struct delivery *d, struct origin *from, struct account *a,
                          const struct delivery_frame *to, struct message *m)
 {
@@ -127,28 +127,28 @@ static bool accepts(struct delivery *d, const struct delivery_peer *to, slice su
 }
 
 /* A request is left to send_message, because it may grant the peer a reply. */
-static size_t send_run(struct delivery *d, struct origin *, struct account *a, struct delivery_peer *to,
-                       struct message_run run)
+static size_t send_train(struct delivery *d, struct origin *, struct account *a, struct delivery_peer *to,
+                         struct message_train train)
 {
     struct leaf *f = leaf_of(link_of_peer(to));
     size_t count = 0, pending,
            most = leaf_peer_max_payload(f) > 0 ? (size_t)leaf_peer_max_payload(f) : SIZE_MAX;
-    for (; f->headers && count < run.count; count++) {
-        const struct run_item *m = &run.items[count];
-        bool known = count > 0 && slice_eq(m->subject, run.items[0].subject);
+    for (; f->headers && count < train.count; count++) {
+        const struct train_item *m = &train.items[count];
+        bool known = count > 0 && slice_eq(m->subject, train.items[0].subject);
         if (m->reply.len > 0 || m->payload.len > most ||
             !(known || (is_ordinary(m->subject) &&
                         leaf_may_get(f, m->subject, SLICE_EMPTY, SLICE_EMPTY, d->loop->now))))
             break;
     }
-    return count == 0
-               ? 0
-               : link_send_run(&f->link, d, a, SLICE_EMPTY, (struct message_run){run.items, count}, &pending);
+    return count == 0 ? 0
+                      : link_send_train(&f->link, d, a, SLICE_EMPTY,
+                                        (struct message_train){train.items, count}, &pending);
 }
 
 const struct delivery_ops leaf_delivery_ops = {.send = send_message,
                                                .note = link_note_to_peer,
-                                               .send_run = send_run,
+                                               .send_train = send_train,
                                                .accepts = accepts,
                                                .has_imported = leaf_has_imported,
                                                .shares_jetstream = leaf_shares_jetstream};
@@ -198,7 +198,7 @@ static bool checks_dead_letter(struct leaf *f, const struct message *m)
 }
 
 /* A hub passes on the dead letters of all its sites, and checks none that names another domain. */
-static bool is_letter_from_hub(const struct link *l, slice hdr)
+static bool is_dead_letter_from_hub(const struct link *l, slice hdr)
 {
     return hdr.len > 0 && l->peer.spoke && targets_is_dead_letter(hdr);
 }
@@ -210,7 +210,7 @@ static bool leads_to_api(const struct leaf *f, slice reply)
            api_guard_reaches_api(d, f->principal.account, reply);
 }
 
-/* Returns whether the permissions must be asked about more than the subject, which is mapped. */
+/* Returns whether the message may name further subjects to authorize (targets.h). `subject` is mapped. */
 static bool has_targets(const struct leaf *f, slice subject, slice reply, slice hdr, slice data)
 {
     const struct principal *p = &f->principal;
@@ -219,10 +219,10 @@ static bool has_targets(const struct leaf *f, slice subject, slice reply, slice 
     struct delivery *d = delivery_on(f->link.params->delivery, f->link.conn.loop);
     const struct share *share = account_share(p->account);
     return permissions_have_grants(p->perms) || (hdr.len > 0 && targets_are_in_headers(hdr)) ||
-           (reply.len > 0 && targets_asks_for_next(data)) ||
-           (reply.len > 0 && !targets_know_reply(d, p, share, subject, reply) &&
+           (reply.len > 0 && targets_ack_is_pull(data)) ||
+           (reply.len > 0 && !targets_reply_is_cached(d, p, share, subject, reply) &&
             !targets_is_servers_inbox(reply)) ||
-           targets_may_be_call(d, p, share, subject);
+           targets_may_be_api_request(d, p, share, subject);
 }
 
 static void drop_reply(struct leaf *f, struct message *m, const char *refusal)
@@ -235,7 +235,7 @@ static void drop_reply(struct leaf *f, struct message *m, const char *refusal)
     m->reply = m->mapped_reply = SLICE_EMPTY;
 }
 
-/* After a check it sets d->referral to `referral`, and the caller resets it. */
+/* Checks the message's targets. d->referral then points to `referral`, and the caller resets it. */
 static bool may_use_targets(struct leaf *f, struct delivery *d, slice sent, struct message *m,
                             struct targets_referral *referral)
 {
@@ -255,7 +255,7 @@ static bool may_use_targets(struct leaf *f, struct delivery *d, slice sent, stru
     if (replies_to_api ? targets_refuse(&check, "reply", m->reply, "it leads to the JetStream API")
                        : (!checks_dead_letter(f, m) || targets_allow_dead_letter(&check, m->hdr)) &&
                              (m->hdr.len == 0 || !targets_is_published_dead_letter(m) ||
-                              targets_allow_site(&check, m->hdr)) &&
+                              targets_allow_dead_letter_domain(&check, m->hdr)) &&
                              targets_allowed(&check, m)) {
         if (check.drops_reply)
             drop_reply(f, m, check.refusal);
@@ -265,7 +265,7 @@ static bool may_use_targets(struct leaf *f, struct delivery *d, slice sent, stru
     link_log(&f->link, LOG_ERR, "Publish Violation: a message was dropped - User \"%s\" (%s)", f->user,
              check.refusal);
     if (check.is_answerable)
-        targets_answer_inbox(&check, m->reply);
+        targets_publish_api_error(&check, m->reply);
     return false;
 }
 
@@ -290,18 +290,18 @@ static void publish_screened(struct leaf *f, struct delivery *d, struct origin *
 
 static void publish(struct leaf *f, struct delivery *d, struct origin *from, slice sent, struct message *m)
 {
-    if (!is_letter_from_hub(&f->link, m->hdr) || !targets_is_published_dead_letter(m)) {
+    if (!is_dead_letter_from_hub(&f->link, m->hdr) || !targets_is_published_dead_letter(m)) {
         publish_screened(f, d, from, sent, m);
         return;
     }
     struct message marked = *m;
     struct unchecked_letter room;
-    if (targets_mark_unchecked(&marked, &room)) /* Without an ack, its consumer sends it again. */
+    if (targets_mark_letter_unverified(&marked, &room)) /* The letter then gets no ack, and is sent again. */
         publish_screened(f, d, from, sent, &marked);
     free(room.hdr.ptr);
 }
 
-bool leaf_refers_targets(const struct origin *from)
+bool leaf_has_referred_targets(const struct origin *from)
 {
     const size_t at = frame_via(from).len > 0;
     return at < from->group_count && slice_starts(from->groups[at], SLICE_LIT(PEERS_REFERRED));
@@ -326,13 +326,14 @@ static void publish_referred(struct leaf *f, struct delivery *d, struct origin *
     d->referral = NULL;
 }
 
-/* The peer does not know the max_payload of its account or user here, so its stamp does not count. */
-bool leaf_takes_message(const struct leaf *f, struct message *m)
+/* Returns whether the message is within max_payload. The publisher's header does not count, because the peer
+ * does not know the limit of its account or user here. */
+bool leaf_message_fits(const struct leaf *f, struct message *m)
 {
     if (leaf_size_fits(f, message_size(m), m->hdr.len))
         return true;
     struct stamped room;
-    const struct message *plain = stamp_within(m, f->principal.max_payload, &room);
+    const struct message *plain = stamp_strip_if_too_large(m, f->principal.max_payload, &room);
     const bool is_stamp = message_size(m) - message_size(plain) <= f->link.header_allowance &&
                           leaf_size_fits(f, message_size(plain), plain->hdr.len);
     stamp_release(&room);
@@ -347,19 +348,19 @@ static struct origin origin_of(struct link *l)
                            .client = &leaf_of(l)->who};
 }
 
-struct account *leaf_account_of_run(struct link *l, slice, struct origin *from)
+struct account *leaf_account_of_train(struct link *l, slice, struct origin *from)
 {
     struct leaf *f = leaf_of(l);
     *from = origin_of(l);
     return f->at != NULL ? f->principal.account : NULL;
 }
 
-bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool known_subject)
+bool leaf_admits_to_train(struct link *l, const struct codec_fabric_msg *m, bool known_subject)
 {
     const struct principal *p = &leaf_of(l)->principal;
     const struct share *share = account_share(p->account);
     return !stamp_is_on(share) && leaf_size_fits(leaf_of(l), m->size, m->hdr_size) &&
-           !is_letter_from_hub(l, slice_first(m->payload, m->hdr_size)) &&
+           !is_dead_letter_from_hub(l, slice_first(m->payload, m->hdr_size)) &&
            leaf_may_name_requestor(leaf_of(l), m->reply, slice_first(m->payload, m->hdr_size)) &&
            !leads_to_api(leaf_of(l), m->reply) &&
            !has_targets(leaf_of(l), m->subject, m->reply, slice_first(m->payload, m->hdr_size),
@@ -371,7 +372,7 @@ bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool k
 
 void leaf_publish(struct leaf *f, struct delivery *d, struct origin *from, slice sent, struct message *m)
 {
-    (leaf_refers_targets(from) ? publish_referred : publish)(f, d, from, sent, m);
+    (leaf_has_referred_targets(from) ? publish_referred : publish)(f, d, from, sent, m);
 }
 
 static void publish_admitted(struct leaf *f, struct delivery *d, struct origin *from, slice sent,
@@ -387,7 +388,7 @@ static void publish_stamped(struct leaf *f, struct delivery *d, struct origin *f
                             struct message *m, bool lacks_copy)
 {
     struct stamped room;
-    struct message *stamped = stamp_from_leaf(m->share, m, f->stamp, &room);
+    struct message *stamped = stamp_leaf_message(m->share, m, f->stamp, &room);
     if (stamped != NULL)
         publish_admitted(f, d, from, sent, stamped, lacks_copy);
     else
@@ -395,7 +396,7 @@ static void publish_stamped(struct leaf *f, struct delivery *d, struct origin *f
     stamp_release(&room);
 }
 
-/* A message that leaf_admits_to_run accepts may skip this function, so a new check belongs in both. */
+/* A message that leaf_admits_to_train accepts may skip this function, so a new check belongs in both. */
 void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice payload, struct body *body)
 {
     struct leaf *f = leaf_of(l);
@@ -411,7 +412,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     m.message.number = l->peer.spoke ? peers_take_number(&from) : 0;
     const bool is_admitted = mqtt_owns_subject(m.message.subject)
                                  ? mqtt_hooks.leaf.admit(f, d, &from, &m.message, &room)
-                                 : leaf_takes_message(f, &m.message) && leaf_may_send(f, &m.message);
+                                 : leaf_message_fits(f, &m.message) && leaf_may_send(f, &m.message);
     if (!is_admitted) {
         frame_read_free(&m, &from);
         return;

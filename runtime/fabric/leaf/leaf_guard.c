@@ -45,8 +45,8 @@ void leaf_note_sent(struct leaf *f, const struct message *m, int64_t now)
 {
     slice reply = reply_prefix_strip(m->reply);
     bool opens = (is_import_reply(reply) || is_ack(reply)) && !rules_allow_from_peer(f, reply);
-    if (reply.len == 0 ||
-        (!opens && !is_ack(reply) && !permissions_notes_reply(leaf_rules_user(leaf_rules_of(f)), reply)))
+    if (reply.len == 0 || (!opens && !is_ack(reply) &&
+                           !permissions_would_record_reply(leaf_rules_user(leaf_rules_of(f)), reply)))
         return;
     outbox_lock(&f->link.conn.out);
     principal_note_reply(&f->principal, reply, now);
@@ -186,7 +186,7 @@ bool leaf_withholds_mqtt_state(const struct leaf *f, struct delivery *d, slice s
     return hides_mqtt_state(f, d, reply_prefix_strip(subject), topic, false);
 }
 
-bool leaf_bars_mqtt_queues(const struct leaf *f, struct delivery *d)
+bool leaf_denies_mqtt_queues(const struct leaf *f, struct delivery *d)
 {
     return leaf_rules_bar_mqtt_queues(leaf_rules_of(f)) && !extends_jetstream(f, d);
 }

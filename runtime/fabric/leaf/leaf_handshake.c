@@ -476,7 +476,7 @@ static void handle_info(struct leaf *f, const struct codec_info *info)
     if (f->at == NULL && (info->connect_info || !f->info_on_connect)) {
         finish_solicited_handshake(f, info);
         if (f->at != NULL && atomic_load(&f->principal.account->system))
-            leaf_extension_meet_system_hub(f, info->domain);
+            leaf_extension_on_system_login(f, info->domain);
     } else if (f->at != NULL && !first && (info->has_import || info->has_export) &&
                !leaf_set_rules(f, info, NULL, info->domain)) {
         link_close(&f->link, "Protocol Violation");

@@ -69,7 +69,7 @@ const char *leaf_sign(const struct leaf *f, struct leaf_signature *s)
                 sig = nkey_sign_for(&seed, NKEY_FOR_LEAF, slice_make(f->nonce, sizeof f->nonce), room);
     explicit_bzero(&seed, sizeof seed);
     if (key.len == 0 || sig.len == 0)
-        return nkey_unsupported(alg) != NULL ? nkey_unsupported(alg) : "Error signing the nonce";
+        return nkey_why_unsupported(alg) != NULL ? nkey_why_unsupported(alg) : "Error signing the nonce";
     if (d->jwt.len == 0)
         s->nkey = key;
     s->sig = slice_make(s->sig_text, codec_base64_size(sig.len, CODEC_BASE64_URL_RAW));

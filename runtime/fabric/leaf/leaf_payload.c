@@ -10,7 +10,8 @@
 
 #define LIMIT_KEY  "midge_max_payload"
 #define LIMIT_NOTE "MAX_PAYLOAD"
-/* Follows the limit in the handshake of a server that checks referred targets (delivery/targets.h). */
+/* In the handshake, this text follows the payload limit. It says that the server checks the targets that its
+ * peer passes to it (delivery/targets.h). */
 #define CHECKS_REFERRED ",\"midge_referrals\":true"
 
 /* Servers add headers to stored messages, such as Nats-Stream-Source. Between midge servers, this many bytes

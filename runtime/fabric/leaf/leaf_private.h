@@ -385,7 +385,7 @@ bool leaf_shares_jetstream(struct delivery *d, const struct delivery_peer *to);
 /* [any, online] Returns whether the message belongs to MQTT sessions in which the peer has no part. */
 bool leaf_withholds_mqtt_state(const struct leaf *f, struct delivery *d, slice subject, slice topic);
 /* Returns whether the permissions keep each side from reading the other's forwarding queue. */
-bool leaf_bars_mqtt_queues(const struct leaf *f, struct delivery *d);
+bool leaf_denies_mqtt_queues(const struct leaf *f, struct delivery *d);
 /* Advertises plain interest of this server to the peer. */
 void leaf_advertise(struct leaf *f, slice subject);
 /* Advertises plain interest that only this connection has. */
@@ -403,7 +403,7 @@ bool leaf_may_extend(const struct leaf_nodes *n);
 void leaf_extension_decide(struct leaf *f, slice domain);
 /* These close the dialled connections for which `is_extension` has proved wrong. Call the first when the
  * system account has logged in at its hub, and the second for each new subscription of a peer. */
-void leaf_extension_meet_system_hub(struct leaf *f, slice domain);
+void leaf_extension_on_system_login(struct leaf *f, slice domain);
 void leaf_extension_note_interest(const struct leaf *f, slice subject);
 
 /* ---- leaf_interest.c ---- */
@@ -453,9 +453,9 @@ bool leaf_repeats_stream_import(const struct leaf *f, const struct origin *from,
 
 /* The link_kind callback that authorizes, maps and publishes a message from the peer. */
 void leaf_on_message(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
-/* The link_kind callbacks for runs, which are consecutive messages that are delivered as a batch. */
-struct account *leaf_account_of_run(struct link *l, slice account, struct origin *from);
-bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool known_subject);
+/* The link_kind callbacks for trains, which are consecutive messages that are delivered as a batch. */
+struct account *leaf_account_of_train(struct link *l, slice account, struct origin *from);
+bool leaf_admits_to_train(struct link *l, const struct codec_fabric_msg *m, bool known_subject);
 
 /* MQTT's hooks send and publish their messages with the following functions. */
 
@@ -466,9 +466,9 @@ bool leaf_peer_may_receive(struct delivery *d, struct account *a, const struct d
 bool leaf_send_frame(struct delivery *d, struct origin *from, struct account *a,
                      const struct delivery_frame *to, struct message *m);
 /* Returns whether the peer's message is within this side's max_payload. */
-bool leaf_takes_message(const struct leaf *f, struct message *m);
+bool leaf_message_fits(const struct leaf *f, struct message *m);
 /* Returns whether the peer's frame has subjects for this server to check (delivery/targets.h). */
-bool leaf_refers_targets(const struct origin *from);
+bool leaf_has_referred_targets(const struct origin *from);
 /* Publishes the peer's authorized message. `sent` is its subject before the mappings. */
 void leaf_publish(struct leaf *f, struct delivery *d, struct origin *from, slice sent, struct message *m);
 

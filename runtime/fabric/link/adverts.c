@@ -77,8 +77,8 @@ uint64_t adverts_get(const struct adverts *t, const struct adverts_key *k)
 
 void adverts_prefetch(const struct adverts *t, uint64_t account, const slice *subjects, size_t count)
 {
-    uint64_t hashes[SUBLIST_PREFETCH_RUN];
-    assert(count <= SUBLIST_PREFETCH_RUN);
+    uint64_t hashes[SUBLIST_PREFETCH_MAX];
+    assert(count <= SUBLIST_PREFETCH_MAX);
     for (size_t i = 0; i < count; i++)
         hashes[i] = hash_of(t, &(struct adverts_key){.account = account, .subject = subjects[i]});
     table_prefetch(&t->table, hashes, count);

@@ -26,7 +26,7 @@ struct adverts_key {
 void adverts_set(struct adverts *t, const struct adverts_key *key, uint64_t now, uint64_t *before);
 /* Returns the key's value, or 0 if it is absent. */
 uint64_t adverts_get(const struct adverts *t, const struct adverts_key *key);
-/* Prefetches the entries of plain interest in these subjects, at most SUBLIST_PREFETCH_RUN of them. */
+/* Prefetches the entries of plain interest in these subjects, at most SUBLIST_PREFETCH_MAX of them. */
 void adverts_prefetch(const struct adverts *t, uint64_t account, const slice *subjects, size_t count);
 /* Calls `fn` for the next keys, at least `count` of them unless the table ends, and about ten times as many
  * at most. `*cursor` starts at 0. Returns false after the last key. The table may change between calls, but

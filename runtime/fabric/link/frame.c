@@ -90,7 +90,7 @@ void frame_texts_free(struct frame_texts *texts)
 
 struct message *frame_fit_stamp(const struct link *l, struct message *m, size_t limit, struct stamped *room)
 {
-    struct message *fitted = stamp_within(m, limit, room);
+    struct message *fitted = stamp_strip_if_too_large(m, limit, room);
     if (fitted != m)
         log_limited_key(l->params->log, LOG_WRN, SLICE_LIT("stamp payload"),
                         "A message goes to a Go server without its " STAMP_HEADER

@@ -92,7 +92,7 @@ static inline size_t frame_stamp_limit(const struct link *l, bool is_midge)
     const int32_t limit = is_midge ? 0 : link_settings_of(l->params)->max_payload;
     return limit > 0 ? (size_t)limit : SIZE_MAX;
 }
-/* Works like stamp_within (delivery/stamp.h), and warns if it has removed the stamp. */
+/* Works like stamp_strip_if_too_large (delivery/stamp.h), and warns if it has removed the stamp. */
 struct message *frame_fit_stamp(const struct link *, struct message *m, size_t limit, struct stamped *room);
 
 #endif

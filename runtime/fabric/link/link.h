@@ -118,12 +118,12 @@ struct link_kind {
     bool (*held_since)(const struct link *l, int64_t since);
     /* Handles a complete message. `body` is the buffer that holds the payload, or NULL. */
     void (*on_message)(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
-    /* Returns the account of a run whose frames name `account`, and sets its origin. Returns NULL if each
+    /* Returns the account of a train whose frames name `account`, and sets its origin. Returns NULL if each
      * message must pass on_message. */
-    struct account *(*account_of_run)(struct link *l, slice account, struct origin *from);
-    /* Optional: returns whether on_message would publish this message of a run unchanged. `known_subject` is
-     * true if this callback has already admitted the same subject to the run. */
-    bool (*admits_to_run)(struct link *l, const struct codec_fabric_msg *m, bool known_subject);
+    struct account *(*account_of_train)(struct link *l, slice account, struct origin *from);
+    /* Optional: returns whether on_message would publish this message of a train unchanged. `known_subject`
+     * is true if this callback has already admitted the same subject to the train. */
+    bool (*admits_to_train)(struct link *l, const struct codec_fabric_msg *m, bool known_subject);
     /* Optional: returns whether the peer may publish to the subject. Without it, the peer may. */
     bool (*may_publish)(struct link *l, slice subject);
     /* Optional: returns the mark that this link's messages get on gateways (frame.h). */
@@ -305,15 +305,15 @@ void link_join_surveys(struct link *l);
 /* Removes the next word from `words` and returns it, or an empty slice at the end. */
 slice link_note_word(slice *words);
 
-/* ---- runs (delivery/run.h) ---- */
+/* ---- trains (delivery/train.h) ---- */
 
-/* [any loop] Queues and counts the first messages of a run in account `a`, which the frames call `name`.
+/* [any loop] Queues and counts the first messages of a train in account `a`, which the frames call `name`.
  * Returns their number, and in `pending` the bytes that now wait. */
-size_t link_send_run(struct link *l, struct delivery *d, struct account *a, slice name,
-                     struct message_run run, size_t *pending);
-/* Publishes the next messages of `in` as one run, as far as they share their receivers and need no check of
+size_t link_send_train(struct link *l, struct delivery *d, struct account *a, slice name,
+                       struct message_train train, size_t *pending);
+/* Publishes the next messages of `in` as one train, as far as they share their receivers and need no check of
  * their own. Advances `in` past them, and returns their number. */
-size_t link_receive_run(struct link *l, struct delivery *d, slice *in);
+size_t link_receive_train(struct link *l, struct delivery *d, slice *in);
 /* Counts received messages for the link and the server. */
 void link_count_in(struct link *l, size_t messages, size_t bytes);
 

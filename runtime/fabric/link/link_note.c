@@ -46,7 +46,7 @@ void link_join_surveys(struct link *l)
 static struct account *account_of_query(struct link *l, slice name, struct origin *from)
 {
     if (l->peer.kind == DELIVERY_LEAF)
-        return l->kind->account_of_run(l, SLICE_EMPTY, from);
+        return l->kind->account_of_train(l, SLICE_EMPTY, from);
     *from =
         (struct origin){.from = l->peer.kind == DELIVERY_ROUTE ? FROM_ROUTE : FROM_GATEWAY, .self = &l->peer};
     return accounts_find(accounts_now(l->params->accounts), name);

@@ -2,7 +2,7 @@
 #include "fabric/link/link_private.h"
 
 #include "base/must.h"
-#include "delivery/run.h"
+#include "delivery/train.h"
 #include "fabric/link/s2_layer_private.h"
 
 #include <stdlib.h>
@@ -232,7 +232,7 @@ static __attribute__((noinline)) const uint8_t *read_ahead(struct link *l, slice
     struct codec_fabric parser = l->parser;
     struct codec_fabric_event e;
     /* RS+, RS-, LS+ and LS- are the verbs with this second letter. */
-    for (int i = 0; i < SUBLIST_PREFETCH_RUN && in.len > 1 && in.ptr[1] == 'S'; i++) {
+    for (int i = 0; i < SUBLIST_PREFETCH_MAX && in.len > 1 && in.ptr[1] == 'S'; i++) {
         if (codec_fabric_next(&parser, &in, &e) != CODEC_EVENT || !is_interest(&e))
             break;
         l->kind->prefetch_interest(l, &e.interest);
@@ -266,7 +266,7 @@ size_t link_on_bytes(struct net_conn *conn, slice all)
     }
     const uint8_t *prefetched = in.ptr;
     struct delivery *d = delivery_on(l->params->delivery, conn->loop);
-    struct run_tries tries = RUN_TRIES_INIT;
+    struct train_tries tries = TRAIN_TRIES_INIT;
     link_apply_new_settings(l);
     delivery_begin_read(d);
     while (!conn->closing && conn->sink == NULL && conn->parked == 0) {
@@ -275,8 +275,8 @@ size_t link_on_bytes(struct net_conn *conn, slice all)
             break;
         if (codec_fabric_at_verb(&l->parser) && (!check_connect_is_first(l, in) || link_is_partial_note(in)))
             break;
-        if (run_is_due(&tries) && in.len > 0) {
-            run_tried(&tries, link_receive_run(l, d, &in));
+        if (train_is_due(&tries) && in.len > 0) {
+            train_tried(&tries, link_receive_train(l, d, &in));
             continue;
         }
         const uint8_t *line = in.ptr;

@@ -1,7 +1,7 @@
 /* Writes messages to the peer. */
 #include "fabric/link/link_private.h"
 
-#include "delivery/run.h"
+#include "delivery/train.h"
 
 /* A peer closes the link for a longer line than its limit, which is taken to be the same as this server's. */
 static bool is_too_long(const struct link *l, size_t line)
@@ -66,8 +66,8 @@ size_t link_send(struct link *l, struct delivery *d, const struct codec_fabric_e
     return waits;
 }
 
-size_t link_send_run(struct link *l, struct delivery *d, struct account *a, slice name,
-                     struct message_run run, size_t *pending)
+size_t link_send_train(struct link *l, struct delivery *d, struct account *a, slice name,
+                       struct message_train train, size_t *pending)
 {
     struct outbox *o = &l->conn.out;
     struct account_peer_cell *cell = link_account_cell(l, d, a);
@@ -76,8 +76,8 @@ size_t link_send_run(struct link *l, struct delivery *d, struct account *a, slic
     struct message m = {0};
     size_t sent = 0, bytes = 0;
     outbox_lock(o);
-    for (; sent < run.count && o->state == OUTBOX_OPEN; sent++) {
-        const struct run_item *item = &run.items[sent];
+    for (; sent < train.count && o->state == OUTBOX_OPEN; sent++) {
+        const struct train_item *item = &train.items[sent];
         e.verb = item->hdr_size > 0 ? CODEC_VERB_HMSG : plain;
         e.msg.subject = item->subject;
         e.msg.reply = item->reply;

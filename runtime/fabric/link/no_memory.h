@@ -12,7 +12,7 @@
 
 #include <stdlib.h>
 
-/* Closes the link. The caller is on the link's own loop. */
+/* Closes the link for a lack of memory. The caller is on the link's own loop. */
 static inline void link_no_memory_here(struct link *l)
 {
     link_request_close(l, &l->conn.loop->touched, "Out Of Memory");

@@ -1,5 +1,5 @@
 /* Messages over a route: docs/spec/fabric.md 3.12. */
-#include "delivery/run.h"
+#include "delivery/train.h"
 #include "delivery/stamp.h"
 #include "delivery/api_guard.h"
 #include "base/must.h"
@@ -202,22 +202,23 @@ static bool accepts(struct delivery *d, const struct delivery_peer *to, slice su
 
 /* Sends a batch of messages over the route, and returns how many it has sent. Returns 0 if the messages need
  * individual handling by send_frame, for example because of permissions. */
-static size_t send_run(struct delivery *d, struct origin *from, struct account *a, struct delivery_peer *to,
-                       struct message_run run)
+static size_t send_train(struct delivery *d, struct origin *from, struct account *a, struct delivery_peer *to,
+                         struct message_train train)
 {
     struct route *r = route_of(link_of_peer(to));
     const struct peer_permissions *peer = atomic_load_explicit(&r->peer_permissions, memory_order_acquire);
     size_t waits;
     if (!r->headers || from->after != NULL || route_permissions_of(fabric_of(r))->export != NULL ||
-        (peer != NULL && peer->import.len > 0) || stamp_limit_of(to) < RUN_BYTES_MAX)
+        (peer != NULL && peer->import.len > 0) || stamp_limit_of(to) < TRAIN_BYTES_MAX)
         return 0;
-    size_t sent = link_send_run(&r->link, d, a, r->account[0] != '\0' ? SLICE_EMPTY : a->name, run, &waits);
-    pace(from, waits, run.items[0].payload.len);
+    size_t sent =
+        link_send_train(&r->link, d, a, r->account[0] != '\0' ? SLICE_EMPTY : a->name, train, &waits);
+    pace(from, waits, train.items[0].payload.len);
     return sent;
 }
 
 const struct delivery_ops route_delivery_ops = {
-    .send = send_message, .note = link_note_to_peer, .send_run = send_run, .accepts = accepts};
+    .send = send_message, .note = link_note_to_peer, .send_train = send_train, .accepts = accepts};
 
 static struct account *account_of(struct route *r, slice named)
 {
@@ -225,7 +226,7 @@ static struct account *account_of(struct route *r, slice named)
                          r->account[0] != '\0' ? slice_str(r->account) : named);
 }
 
-struct account *route_account_of_run(struct link *l, slice account, struct origin *from)
+struct account *route_account_of_train(struct link *l, slice account, struct origin *from)
 {
     struct route *r = route_of(l);
     *from = (struct origin){.from = FROM_ROUTE, .self = &l->peer};

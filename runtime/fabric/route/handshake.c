@@ -319,7 +319,7 @@ static void on_first_info(struct route *r, const struct codec_info *info)
     route_begin_interest(r);
     route_apply_settings(r); /* A reload may have happened during the handshake. */
     if (r->link.dial != NULL)
-        servers_dial_rest(r);
+        servers_dial_other_addresses(r);
     if (announces_slot(r) && r->pooled)
         link_ping(&r->link); /* The PONG triggers the dial of the pool's next route. */
 }

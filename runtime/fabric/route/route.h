@@ -304,9 +304,9 @@ void servers_free(struct fabric *f);
 void servers_discovered(const struct route *by, slice host, uint16_t port, slice account, uint8_t gossip);
 /* [the route's loop] Dials another pool connection to the server of the dialled route `r`. */
 void servers_dial_next(struct route *r);
-/* [first loop] Starts another dial if r's has used a configured host name with many addresses. Servers that
- * start together could otherwise form several clusters, each of which has only dialled its own members. */
-void servers_dial_rest(struct route *r);
+/* [first loop] Starts another dial if that of `r` has used a configured host name with many addresses.
+ * Servers that start together could otherwise form several clusters, each dialling only its own members. */
+void servers_dial_other_addresses(struct route *r);
 /* [first loop, for a dialled route] Dials the missing routes of pinned accounts to the same server, where
  * gossip will not announce them. */
 void servers_add_dedicated(struct route *r);
@@ -436,7 +436,7 @@ void route_leaf_interest(struct account_link *at, const struct epoch_reader *cal
 void route_on_message(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
 /* The link_kind callback for a batch of received messages. Fills in *from and returns their account. Returns
  * NULL if the account is unknown, or if import permissions require a check of each message. */
-struct account *route_account_of_run(struct link *l, slice account, struct origin *from);
+struct account *route_account_of_train(struct link *l, slice account, struct origin *from);
 
 static inline struct route *route_of(struct link *l)
 {

@@ -127,7 +127,7 @@ static bool has_route(const struct fabric *f, const struct known_server *s)
     return false;
 }
 
-void servers_dial_rest(struct route *r)
+void servers_dial_other_addresses(struct route *r)
 {
     struct fabric *f = fabric_of(r);
     const struct known_server *own = server_of(r->link.dial);

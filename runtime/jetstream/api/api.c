@@ -89,19 +89,19 @@ static atomic_size_t *inflight_of(struct js_api *api, slice account, const struc
     return &api->by_account[share_of(account)][is_read_only(r)];
 }
 
-static bool frees_room(const struct route *r)
+static bool is_delete_or_purge(const struct route *r)
 {
     return r->start == start_stream_delete || r->start == start_stream_purge ||
            r->start == start_msg_delete || r->start == start_consumer_delete;
 }
 
 /* Returns whether another request may be in flight. When other accounts have used up the limit, an account
- * still gets its share of it, so the total stays bounded. No flood of other requests takes the
- * room of deletes and purges. */
+ * still gets its share of it, so the total stays bounded. No flood of other requests can crowd out deletes
+ * and purges. */
 static bool has_room(struct js_api *api, slice account, const struct route *r)
 {
     size_t limit = is_read_only(r) ? api->options.max_info_inflight : api->options.max_inflight;
-    limit += frees_room(r) ? limit / 2 : 0;
+    limit += is_delete_or_purge(r) ? limit / 2 : 0;
     size_t used = is_read_only(r) ? api->info_inflight : api->inflight - api->info_inflight;
     return used + 1 < limit || *inflight_of(api, account, r) < limit / API_SHARES;
 }
@@ -154,15 +154,15 @@ static void count_dropped_request(struct js_api *api, int64_t now)
     api->lost = 0;
 }
 
-/* A large body is copied several times while it is parsed and checked. */
+/* Returns whether there is memory for the request. Parsing copies a large body several times. */
 static bool has_memory(const struct js_api *api, const struct js_api_request *r)
 {
     enum { LARGE = 1 << 20, COPIES = 8 };
     return r->data.len <= LARGE || memory_budget_admits(api->options.memory, COPIES * (int64_t)r->data.len);
 }
 
-/* The replies of tasks are built later, so those that are running count as promised. A few always run, so
- * that an operator can look at a full server. */
+/* Returns whether there is memory for another list or info request. Running tasks build their replies later,
+ * so their memory is counted in advance. A few always run, so that an operator can look at a full server. */
 static bool may_read(const struct js_api *api, const struct route *route)
 {
     enum { TASK_BYTES = 4 << 10, FEW_TASKS = 256 };
@@ -174,7 +174,7 @@ static bool may_read(const struct js_api *api, const struct route *route)
 
 bool call_may_create(struct js_call *call)
 {
-    /* The other changes that are running may not have created their objects yet. */
+    /* The estimated memory of a stream or consumer, for running requests that have yet to create theirs. */
     enum { OBJECT_BYTES = 32 << 10 };
     const struct js_api *api = call->api;
     return memory_admits(api->options.memory, MEMORY_FOR_OBJECT, OBJECT_BYTES + 4 * (int64_t)call->r.data.len,
@@ -573,7 +573,7 @@ void call_refuse(struct js_call *call)
         call_drop(call);
         return;
     }
-    /* A client would create a stream that it takes for missing. */
+    /* A stream that has failed must not be reported as missing, because a client would then create it. */
     if (call->failure.error == JS_ERR_STREAM_NOT_FOUND && call_stream_has_failed(call))
         js_fail_text(&call->failure, JS_ERR_STREAM_OFFLINE_REASON, "%s",
                      "it could not be recovered, and the server's log says why");

@@ -20,7 +20,7 @@ struct js_api {
     struct js_api_options options;
     struct js_call *calls; /* the unfinished calls */
     size_t inflight;
-    size_t tasks;         /* The number of tasks for which the unfinished calls have room. */
+    size_t tasks;         /* The number of tasks that the unfinished calls have allocated. */
     size_t info_inflight; /* The number of unfinished calls that request names, lists or infos. */
     /* The unfinished calls by account hash: [0] counts changes, [1] names, lists and infos. Any thread
      * may read them. */
@@ -147,8 +147,8 @@ bool call_failed(struct js_call *, const struct js_task_result *);
 
 /* ---- change_log.c ---- */
 
-/* Logs the request if it is for a consumer's reset, which the consumer serves without knowing the requester.
- */
+/* Logs the request if it resets a consumer. The consumer serves such a request itself, and does not know the
+ * requester. */
 void change_log_reset(const struct js_api *, const struct js_api_request *);
 
 /* ---- body.c ---- */

@@ -13,13 +13,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { TEXT_MAX = 256 }; /* bytes of a text that a client has chosen */
+enum { TEXT_MAX = 256 }; /* the most bytes that are logged of a text that a client has chosen */
 
 struct change {
     const char *action;
     slice account, stream, consumer, requester;
     char detail[64];
-    slice filter; /* of a purge */
+    slice filter; /* the filter of a purge */
 };
 
 static void put_text(struct codec_out *out, const char *before, slice text)
@@ -67,7 +67,7 @@ static void log_change(const struct js_api *api, const struct change *c, bool is
     SCOPED_OUT line = MUST_OUT;
     if (log == NULL || (c->requester.len == 0 && !is_of_system))
         return;
-    /* A description that cannot be read must not hide the change. */
+    /* The change is logged even if the description of the requester cannot be parsed. */
     if (c->requester.len > 0 && client_info_parse(c->requester, &who, room) && who.kind.len > 0 &&
         !slice_eq_str(who.kind, "Client") && !slice_eq_str(who.kind, "Leafnode"))
         return;
@@ -116,8 +116,8 @@ static const char *action_of(const struct js_task *t)
 
 void js_api_log_change(const struct js_api *api, const struct js_task *t, const struct js_task_result *result)
 {
-    /* The meta leader leaves the reply to another server after it has proposed a change. For a purge or a
-     * message delete, that result means that another server does the work. */
+    /* A task that leaves its reply to another server has been proposed by the meta leader, which logs it. For
+     * a purge or a message delete, the other server also does the work and logs it. */
     const bool is_of_stream = t->kind == JS_STREAM_PURGE || t->kind == JS_MSG_DELETE;
     const bool has_purged_some = t->kind == JS_STREAM_PURGE && result->count > 0;
     if ((result->failure != NULL && !has_purged_some) || (result->elsewhere && is_of_stream))

@@ -185,7 +185,7 @@ static bool copy_with_settings(struct consumer_config *own, struct consumer_conf
                                const struct codec_json_map *old, const struct stream_config *stream)
 {
     struct codec_json_pair room[CONSUMER_SETTINGS];
-    const struct codec_json_map offered = consumer_settings_offered(&config, stream, room);
+    const struct codec_json_map offered = consumer_settings_from_stream(&config, stream, room);
     bool pins = js_metadata_get(&config.metadata, JS_PIN_KEY).len == 0 &&
                 js_metadata_get(old, JS_PIN_KEY).len == 0 && consumer_settings_override(&config, old, stream);
     struct codec_json_pair *kept = js_metadata_keep_settings(&config.metadata, old, &offered);

@@ -54,7 +54,7 @@ static const struct codec_json_field found_rows[] = {
 static const struct codec_json_table found_table =
     CODEC_JSON_TABLE("server.StoredMsg", struct found_subject, found_rows);
 
-/* Writes the message, or only its subject if the request carries a deny entry for that. */
+/* Writes the message, or only its subject if a deny entry in the request's headers covers that subject. */
 static void put_message(struct codec_json_writer *w, slice hdr, slice message)
 {
     struct permissions *denials = hdr.len > 0 ? denials_read(hdr) : NULL;

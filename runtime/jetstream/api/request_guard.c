@@ -31,20 +31,20 @@ struct judge {
     slice account;
     slice stream;     /* the name in the configuration */
     bool administers; /* The user may create and update streams of every name. */
-    /* The user has no way to the stream's messages, so it declares the stream for others. An output would be
-     * such a way. */
+    /* is_blind: the user cannot read the stream's messages, and so creates the stream for others. has_output:
+     * the stream would publish them, which would let the user read them after all. */
     bool is_blind, has_output, renames;
     slice opened; /* the stored subjects that get a new destination, as a pattern; empty: none */
     struct stream_config present;
-    struct consumer_config consumer; /* the present one that the request names; empty: none is known */
-    /* The request gives that consumer a new effect, or one that takes messages past the user's connection. */
+    struct consumer_config consumer; /* the existing consumer that the request names; empty if unknown */
+    /* The request gives that consumer a new effect; and one that bypasses the user's connection. */
     bool adds, adds_outlet;
     bool misses_stream; /* The catalog lacks a stream that the check has looked for. */
     size_t steps;
-    const struct effect *wanted; /* what is_new looks for */
+    const struct effect *wanted; /* the effect that is_new looks for */
 };
 
-enum delivery_capture js_guard_captures(struct delivery_host *h, slice account, slice pattern)
+enum delivery_capture js_guard_stream_captures(struct delivery_host *h, slice account, slice pattern)
 {
     struct catalog *catalog = atomic_load(&h->catalog);
     if (catalog != NULL && catalog_stores_replies(catalog, account, pattern))
@@ -58,7 +58,7 @@ enum delivery_capture js_guard_captures(struct delivery_host *h, slice account, 
 /* ---- origins ---- */
 
 /* Returns the prefix of the origin's API, without a final dot. */
-static slice api_of(const struct judge *j, const struct stream_source *o)
+static slice origin_api_prefix(const struct judge *j, const struct stream_source *o)
 {
     const slice api = o->external.api.len > 0 ? o->external.api : j->call->prefixes[0];
     return slice_first(api, api.len - (api.len > 0 && api.ptr[api.len - 1] == '.'));
@@ -68,14 +68,14 @@ static slice api_of(const struct judge *j, const struct stream_source *o)
 static bool may_call(const struct judge *j, const struct stream_source *o, const char *call, const char *rest,
                      slice filter)
 {
-    const struct targets_call external = {.prefixes = {api_of(j, o)}};
+    const struct targets_call external = {.prefixes = {origin_api_prefix(j, o)}};
     SCOPED_OUT text = js_format("%s%.*s%s%.*s", call, LOG_SLICE(o->name), rest, LOG_SLICE(filter));
     return targets_may_call(j->check, o->external.api.len > 0 ? &external : j->call, codec_out_slice(&text));
 }
 
-/* Returns whether `holds` is true of one of the calls for that stream, with or without further tokens. */
-static bool holds_for_a_call(const struct judge *j, slice api, const char *const *calls, slice stream,
-                             bool (*holds)(const struct permissions *, slice pattern))
+/* Returns whether `holds` is true of any of the API subjects `calls` for the stream, or longer ones. */
+static bool holds_for_any_request(const struct judge *j, slice api, const char *const *calls, slice stream,
+                                  bool (*holds)(const struct permissions *, slice pattern))
 {
     bool found = false;
     for (size_t i = 0; !found && calls[i / 2] != NULL; i++) {
@@ -87,13 +87,14 @@ static bool holds_for_a_call(const struct judge *j, slice api, const char *const
 }
 
 /* Returns whether the user may send one of the calls for a stream of the pattern, under any domain. */
-static bool may_send_any(const struct judge *j, const char *const *calls, slice stream)
+static bool may_send_any_request(const struct judge *j, const char *const *calls, slice stream)
 {
     const slice prefixes[] = {SLICE_LIT("$JS.API"), j->call->prefixes[0], j->call->prefixes[1]};
-    bool may = holds_for_a_call(j, SLICE_LIT("$JS.*.API"), calls, stream, permissions_call_some_domain);
+    bool may =
+        holds_for_any_request(j, SLICE_LIT("$JS.*.API"), calls, stream, permissions_allow_some_domain_api);
     for (size_t i = 0; !may && i < countof(prefixes); i++)
-        may =
-            prefixes[i].len > 0 && holds_for_a_call(j, prefixes[i], calls, stream, permissions_publish_some);
+        may = prefixes[i].len > 0 &&
+              holds_for_any_request(j, prefixes[i], calls, stream, permissions_publish_some);
     return may;
 }
 
@@ -110,8 +111,9 @@ static bool find_origin(const struct judge *j, const struct stream_source *o, st
            catalog_copy_stream(j->catalog, j->account, o->name, out);
 }
 
-/* A mirror or source creates a consumer at its origin, which takes the messages out of a work queue. */
-static bool gets_suffice(const struct judge *j, const struct stream_source *o)
+/* Returns whether the permission for gets is enough to copy the origin. It is not for a work queue, from
+ * which the consumer of a mirror or source removes messages. */
+static bool get_permission_suffices(const struct judge *j, const struct stream_source *o)
 {
     struct stream_config origin;
     const bool drains = find_origin(j, o, &origin) && origin.retention == RETENTION_WORKQUEUE;
@@ -130,7 +132,7 @@ static bool may_request_messages(const struct judge *j, const struct stream_sour
         return true;
     return (may_call(j, o, ".STREAM.MSG.GET.", "", SLICE_EMPTY) ||
             may_call(j, o, ".DIRECT.GET.", "", SLICE_EMPTY) || may_call(j, o, ".DIRECT.GET.", ".", filter)) &&
-           gets_suffice(j, o);
+           get_permission_suffices(j, o);
 }
 
 /* ---- streams that can hold a denied subject ----
@@ -139,7 +141,7 @@ static bool may_request_messages(const struct judge *j, const struct stream_sour
  * else that a request does with the message can lose that subject, alone or together with later requests. So
  * a request for a stream that can hold a denied subject needs filters that leave those subjects out. */
 
-/* One stream of the search, of which the messages on `within` reach the first stream. */
+/* One stream in a chain of mirrors and sources. Its messages on `within` reach the stream that is checked. */
 struct holdings {
     struct judge *judge;
     const struct holdings *copy; /* the stream that has this one as its origin, or NULL */
@@ -147,7 +149,7 @@ struct holdings {
     const slice *filters;
     size_t count;
     unsigned depth;
-    slice *deny; /* receives the entry that ends the search */
+    slice *deny; /* receives the deny entry that ends the search */
 };
 
 /* Returns the subjects that two overlapping patterns have in common, or all of `b` if they do not fit. */
@@ -166,31 +168,31 @@ static slice intersect(slice a, slice b, struct codec_out out)
     return codec_out_ok(&out) ? codec_out_slice(&out) : whole;
 }
 
-static bool filters_leave_out(const struct holdings *h, slice held, bool is_vague)
+static bool filters_exclude_denied(const struct holdings *h, slice held, bool is_vague)
 {
     char room[512];
     const struct permissions *p = h->judge->check->permissions;
-    slice deny = permissions_find_hidden(p, held, is_vague);
+    slice deny = permissions_find_stored_deny(p, held, is_vague);
     if (deny.len == 0)
         return true;
     for (size_t i = 0; i < h->count && ++h->judge->steps <= STEPS_MAX; i++) {
         const slice filter = h->filters[i].len > 0 ? h->filters[i] : SLICE_LIT(">");
         deny = !codec_subject_collide(filter, held)
                    ? SLICE_EMPTY
-                   : permissions_find_hidden(p, intersect(filter, held, codec_out_on(room, sizeof room)),
-                                             is_vague);
+                   : permissions_find_stored_deny(p, intersect(filter, held, codec_out_on(room, sizeof room)),
+                                                  is_vague);
         if (deny.len > 0)
             break;
     }
     *h->deny =
-        deny.len > 0 || h->judge->steps <= STEPS_MAX ? deny : permissions_find_hidden(p, held, is_vague);
+        deny.len > 0 || h->judge->steps <= STEPS_MAX ? deny : permissions_find_stored_deny(p, held, is_vague);
     return h->deny->len == 0;
 }
 
 static bool holds_nothing_denied(struct holdings, const struct stream_source *);
 
 /* ORIGINS_DEEP bounds the recursion. */
-static bool brings_nothing_denied(void *holdings, const struct effect *e)
+static bool effect_copies_nothing_denied(void *holdings, const struct effect *e)
 {
     char room[512];
     struct holdings h = *(const struct holdings *)holdings;
@@ -201,7 +203,7 @@ static bool brings_nothing_denied(void *holdings, const struct effect *e)
     h.copy = holdings;
     h.within = intersect(h.within, e->subject, codec_out_on(room, sizeof room));
     return e->kind == EFFECT_READ ? holds_nothing_denied(h, e->origin)
-                                  : filters_leave_out(&h, h.within, false);
+                                  : filters_exclude_denied(&h, h.within, false);
 }
 
 /* A stream that this server cannot see may hold any subject. */
@@ -218,24 +220,24 @@ static bool holds_nothing_denied(struct holdings h, const struct stream_source *
     j->steps += STEPS_PER_STREAM;
     if (++h.depth > ORIGINS_DEEP || j->steps > STEPS_MAX || !find_origin(j, o, &origin)) {
         j->misses_stream |= is_local && h.depth <= ORIGINS_DEEP && j->steps <= STEPS_MAX;
-        return filters_leave_out(&h, h.within, !stream_kind_is_mqtt(stream_kind_of(o->name)));
+        return filters_exclude_denied(&h, h.within, !stream_kind_is_mqtt(stream_kind_of(o->name)));
     }
-    const bool allowed = stream_effects(&origin, brings_nothing_denied, &h);
+    const bool allowed = stream_effects(&origin, effect_copies_nothing_denied, &h);
     stream_config_free(&origin);
     return allowed;
 }
 
-/* Returns whether the filters, of which an empty one takes everything, leave out all that the origin can hold
- * and the user is denied. A leaf node's deny list does not cover stored messages. */
-static bool leaves_out_denied(struct judge *j, const char *what, const struct stream_source *o,
-                              const slice *filters, size_t count, const char *remedy)
+/* Returns whether the filters exclude every subject that the origin can hold and the user is denied. An empty
+ * filter takes everything. A leaf node's deny list does not cover stored messages. */
+static bool origin_filters_exclude_denied(struct judge *j, const char *what, const struct stream_source *o,
+                                          const slice *filters, size_t count, const char *remedy)
 {
     struct targets_check *c = j->check;
     slice deny = SLICE_EMPTY;
     const struct holdings h = {
         .judge = j, .within = SLICE_LIT(">"), .filters = filters, .count = count, .deny = &deny};
     return c->reads == TARGETS_UNCHECKED || c->leaf_subject.len > 0 ||
-           !permissions_deny_reading(c->permissions) || holds_nothing_denied(h, o) ||
+           !permissions_have_subscribe_deny(c->permissions) || holds_nothing_denied(h, o) ||
            targets_refuse(c, what, o->name,
                           READS "the stream can hold subjects of the subscribe deny entry \"%.*s\", so %s",
                           LOG_SLICE(deny), remedy);
@@ -245,19 +247,20 @@ static bool leaves_out_denied(struct judge *j, const char *what, const struct st
 #define NEEDS_USER   "it needs a user without that entry"
 #define NEEDS_INBOX  "its reply subject must begin with _INBOX, or be in reply_subjects and enter no stream"
 
-/* The same for the stream that the request names. */
-static bool may_touch(struct judge *j, const char *what, slice filter, const char *remedy)
+/* Like origin_filters_exclude_denied, for the stream that the request names. */
+static bool filter_avoids_denied(struct judge *j, const char *what, slice filter, const char *remedy)
 {
-    return leaves_out_denied(j, what, &(struct stream_source){.name = j->call->stream}, &filter, 1, remedy);
+    return origin_filters_exclude_denied(j, what, &(struct stream_source){.name = j->call->stream}, &filter,
+                                         1, remedy);
 }
 
 static bool may_consume(struct judge *j, const char *what, const struct consumer_config *c,
                         const char *remedy)
 {
     return c->filter_subjects.count == 0
-               ? may_touch(j, what, c->filter_subject, remedy)
-               : leaves_out_denied(j, what, &(struct stream_source){.name = j->call->stream},
-                                   c->filter_subjects.items, c->filter_subjects.count, remedy);
+               ? filter_avoids_denied(j, what, c->filter_subject, remedy)
+               : origin_filters_exclude_denied(j, what, &(struct stream_source){.name = j->call->stream},
+                                               c->filter_subjects.items, c->filter_subjects.count, remedy);
 }
 
 /* ---- mirrors and sources ---- */
@@ -269,11 +272,11 @@ static bool may_copy(const struct judge *j, const struct effect *e)
     const struct stream_source *o = e->origin;
     const bool is_exempt = j->administers && c->reads == TARGETS_DEFAULT;
     if (!may_request_messages(j, o, e->subject) &&
-        (!is_exempt || holds_for_a_call(j, api_of(j, o), reads, o->name, has_deny_entry)))
+        (!is_exempt || holds_for_any_request(j, origin_api_prefix(j, o), reads, o->name, has_deny_entry)))
         return targets_refuse(
             c, e->setting, o->name,
             READS "it needs \"%.*s.CONSUMER.CREATE.%.*s.>\" in publish, and no deny entry for that",
-            LOG_SLICE(api_of(j, o)), LOG_SLICE(o->name));
+            LOG_SLICE(origin_api_prefix(j, o)), LOG_SLICE(o->name));
     /* A user who purges a mirror changes what others get from its origin. */
     if (e->is_mirror && permissions_have_grants(c->permissions) &&
         !may_call(j, o, ".STREAM.UPDATE.", "", SLICE_EMPTY))
@@ -282,8 +285,8 @@ static bool may_copy(const struct judge *j, const struct effect *e)
     return true;
 }
 
-/* The user can supply the messages of an external origin or of an existing consumer, and so would choose the
- * replies to the gets of the local stream with that name. */
+/* Checks a mirror that is to serve direct gets. The user can supply the messages of an external origin or of
+ * an existing consumer, and so could forge the replies for the local stream of that name. */
 static bool may_answer(const struct judge *j, const struct effect *e)
 {
     const struct stream_source *o = e->origin;
@@ -316,7 +319,7 @@ static bool may_capture(const struct judge *j, const struct effect *e)
 {
     if (e->origin == NULL && is_own_subject(j->stream, e->subject))
         return (j->check->leaf_subject.len > 0 && !j->has_output && !j->renames) ||
-               targets_may_see(j->check, e->setting, e->subject, true);
+               targets_deny_list_allows(j->check, e->setting, e->subject, true);
     return targets_may_read(j->check, e->setting, e->subject, j->has_output || j->renames,
                             j->administers || (j->is_blind && !j->has_output && e->origin == NULL));
 }
@@ -338,15 +341,15 @@ static bool may_republish(const struct judge *j, const struct effect *e, bool is
            targets_may_forward(j->check, e->setting, e->subject, is_exempt);
 }
 
-static enum targets_level level_for(const struct targets_check *c, enum effect_kind kind)
+static enum targets_level check_level_for_effect(const struct targets_check *c, enum effect_kind kind)
 {
     return kind == EFFECT_CAPTURE || kind == EFFECT_READ ? c->reads : c->targets;
 }
 
-static bool may_cause(const struct judge *j, const struct effect *e)
+static bool may_cause_effect(const struct judge *j, const struct effect *e)
 {
     struct targets_check *c = j->check;
-    const bool is_default = level_for(c, e->kind) == TARGETS_DEFAULT,
+    const bool is_default = check_level_for_effect(c, e->kind) == TARGETS_DEFAULT,
                is_exempt = j->administers && is_default;
     const bool has_lists = !permissions_have_grants(c->permissions);
     switch (e->kind) {
@@ -382,30 +385,31 @@ static bool is_new(void *judge, const struct effect *present)
 }
 
 /* Returns whether the stream has the effect already. */
-static bool is_present(struct judge *j, const struct effect *e)
+static bool stream_has_effect_already(struct judge *j, const struct effect *e)
 {
     j->wanted = e;
     return !stream_effects(&j->present, is_new, j) && j->steps <= STEPS_MAX;
 }
 
-/* An input that the stream has already passes, unless it gets a new destination or brings denied subjects. */
+/* Returns whether the user may add this effect. An input that the stream has already is allowed, unless it
+ * gets a new destination or brings denied subjects. */
 static bool allows(void *judge, const struct effect *e)
 {
     struct judge *j = judge;
     struct targets_check *c = j->check;
-    const enum targets_level level = level_for(c, e->kind);
+    const enum targets_level level = check_level_for_effect(c, e->kind);
     const bool is_input = e->kind == EFFECT_CAPTURE || e->kind == EFFECT_READ;
-    if (level != TARGETS_UNCHECKED && !may_cause(j, e) &&
+    if (level != TARGETS_UNCHECKED && !may_cause_effect(j, e) &&
         (level == TARGETS_STRICT ||
          (is_input && j->opened.len > 0 && codec_subject_collide(j->opened, e->subject)) ||
-         !is_present(j, e) ||
-         (e->kind == EFFECT_CAPTURE && !targets_may_see(c, e->setting, e->subject, false))))
+         !stream_has_effect_already(j, e) ||
+         (e->kind == EFFECT_CAPTURE && !targets_deny_list_allows(c, e->setting, e->subject, false))))
         return false;
     if (e->kind == EFFECT_READ)
-        return leaves_out_denied(j, "copy of", e->origin, &e->subject, 1, NEEDS_FILTER);
+        return origin_filters_exclude_denied(j, "copy of", e->origin, &e->subject, 1, NEEDS_FILTER);
     /* The stream stores what comes on the deliver subjects of its origins. */
     return e->kind != EFFECT_DELIVER || e->origin == NULL || c->reads == TARGETS_UNCHECKED ||
-           c->leaf_subject.len > 0 || !permissions_deny_data(c->permissions) ||
+           c->leaf_subject.len > 0 || !permissions_deny_user_subjects(c->permissions) ||
            !(api_guard_is_inbox(e->subject) || permissions_overlap_replies(c->permissions, e->subject)) ||
            targets_refuse(c, e->setting, e->subject,
                           READS "a user with deny entries may not store its inboxes");
@@ -417,7 +421,7 @@ static bool note_output(void *judge, const struct effect *e)
     if (e->kind != EFFECT_RENAME && e->kind != EFFECT_PUBLISH && e->kind != EFFECT_DEAD_LETTER)
         return true;
     *(e->kind == EFFECT_RENAME ? &j->renames : &j->has_output) = true;
-    if (!is_present(j, e))
+    if (!stream_has_effect_already(j, e))
         j->opened = j->opened.len == 0 && e->from.len > 0 ? e->from : SLICE_LIT(">");
     return true;
 }
@@ -426,7 +430,7 @@ static bool note_output(void *judge, const struct effect *e)
 
 /* Returns whether the messages on the subject reach only connections, which check them one by one. The user's
  * streams capture none of its inboxes and reply_subjects, but could take any other subject later. */
-static bool stays_checked(struct judge *j, slice subject, bool may_be_taken_later)
+static bool reaches_only_connections(struct judge *j, slice subject, bool may_be_taken_later)
 {
     struct catalog *catalog = atomic_load(&j->check->delivery->host->catalog);
     return subject.len == 0 || slice_starts(subject, SLICE_LIT("_INBOX")) ||
@@ -435,28 +439,32 @@ static bool stays_checked(struct judge *j, slice subject, bool may_be_taken_late
             targets_reach_only_clients(j->check, subject));
 }
 
-/* Returns whether the stream or consumer will obey the deny entries that a get or pull carries (screen.h).
- * An ack does not show in which domain its consumer is. */
-static bool tells_denials(const struct judge *j)
+/* Returns whether the stream or consumer will obey the deny entries in the headers of a get or pull
+ * (screen.h). An ack does not show in which domain its consumer is. */
+static bool receiver_obeys_deny_header(const struct judge *j)
 {
     return j->catalog != NULL && j->call->kind != TARGETS_CALL_NEXT &&
-           js_screen_tells_denials(j->check->permissions) && !receivers_have_older_member(j->check->delivery);
+           js_screen_deny_list_fits_header(j->check->permissions) &&
+           !receivers_have_older_member(j->check->delivery);
 }
 
-/* The user could create a stream on the reply subject while its get or pull is under way. */
+/* Returns whether the reply can only reach connections, which apply deny lists. The user could create a
+ * stream on the reply subject while its get or pull is in flight. */
 static bool is_reply_checked(struct judge *j, slice reply)
 {
     static const char *const changes[] = {"STREAM.CREATE", "STREAM.UPDATE", "STREAM.RESTORE", NULL};
-    return stays_checked(j, reply, false) ||
-           stays_checked(j, reply, tells_denials(j) || !may_send_any(j, changes, SLICE_LIT("*")));
+    return reaches_only_connections(j, reply, false) ||
+           reaches_only_connections(
+               j, reply, receiver_obeys_deny_header(j) || !may_send_any_request(j, changes, SLICE_LIT("*")));
 }
 
-/* A consumer on the Go server or 0.6.0 makes no surveys (receivers.h). Without explicit acks it finishes
- * a withheld message, and its stream removes it. */
-static bool may_drain(struct judge *j, const struct consumer_config *c)
+/* Returns whether the consumer cannot lose messages that the user is denied. A consumer on a Go server or
+ * 0.6.0 does not check its receivers first (receivers.h). Without explicit acks it finishes a withheld
+ * message, which its stream then removes. */
+static bool cannot_discard_denied(struct judge *j, const struct consumer_config *c)
 {
     return c->ack_policy == CONSUMER_ACK_EXPLICIT || j->catalog == NULL ||
-           !catalog_removes_finished(j->catalog, j->account, j->call->stream) ||
+           !catalog_stream_removes_acked(j->catalog, j->account, j->call->stream) ||
            may_consume(j, "consumer without explicit acks would lose withheld messages of", c, NEEDS_FILTER);
 }
 
@@ -467,19 +475,19 @@ static bool find_consumer(struct judge *j, slice name)
            catalog_copy_consumer(j->catalog, j->account, j->call->stream, name, &j->consumer);
 }
 
-/* The consumer may have messages of its earlier filters pending, which only the carried entries keep back. */
+/* Messages of the consumer's earlier filters may be pending, and only the pull's deny header stops those. */
 static bool may_pull(struct judge *j, const struct message *m)
 {
     struct targets_check *c = j->check;
-    if (!permissions_deny_reading(c->permissions) || c->leaf_subject.len > 0)
+    if (!permissions_have_subscribe_deny(c->permissions) || c->leaf_subject.len > 0)
         return true;
     if (!is_reply_checked(j, m->reply))
-        return tells_denials(j) && find_consumer(j, j->call->rest)
+        return receiver_obeys_deny_header(j) && find_consumer(j, j->call->rest)
                    ? may_consume(j, "pull from", &j->consumer, NEEDS_INBOX)
-                   : may_touch(j, "pull from", SLICE_EMPTY, NEEDS_INBOX);
+                   : filter_avoids_denied(j, "pull from", SLICE_EMPTY, NEEDS_INBOX);
     return j->catalog == NULL ||
            !receivers_include_older_server(c->delivery, c->principal->account, m->subject) ||
-           !find_consumer(j, j->call->rest) || may_drain(j, &j->consumer);
+           !find_consumer(j, j->call->rest) || cannot_discard_denied(j, &j->consumer);
 }
 
 /* Returns whether the user may send the call through a service import. */
@@ -496,7 +504,7 @@ static bool may_import(const struct targets_check *c, slice call)
 
 /* "+NXT" needs the permission to pull. A leaf node names the API of this server by its domain, and a consumer
  * that is not here may be in any domain or account. */
-static bool may_ask_for_next(struct judge *j)
+static bool may_pull_by_ack(struct judge *j)
 {
     struct targets_check *c = j->check;
     const slice stream = j->call->stream, name = j->call->rest;
@@ -507,7 +515,7 @@ static bool may_ask_for_next(struct judge *j)
     if (!allowed) {
         const bool is_here = find_consumer(j, name);
         allowed = ((!is_here || c->leaf_subject.len > 0) &&
-                   permissions_call_some_domain(c->permissions, codec_out_slice(&far))) ||
+                   permissions_allow_some_domain_api(c->permissions, codec_out_slice(&far))) ||
                   (!is_here && may_import(c, pull));
     }
     return allowed || targets_refuse(c, "+NXT for", name,
@@ -520,12 +528,13 @@ static bool allows_for_consumer(void *judge, const struct effect *e)
     j->wanted = e;
     const bool is_added = consumer_effects(&j->consumer, is_new, j);
     j->adds |= is_added;
-    j->adds_outlet |= is_added && (e->kind != EFFECT_DELIVER || !stays_checked(j, e->subject, false));
+    j->adds_outlet |=
+        is_added && (e->kind != EFFECT_DELIVER || !reaches_only_connections(j, e->subject, false));
     return (!is_added && j->check->targets != TARGETS_STRICT) || allows(j, e);
 }
 
-/* A consumer keeps the pending messages of all its earlier filters, so an update that adds an outlet is
- * judged by the whole stream. A server that cannot see the consumer assumes such an update. */
+/* A consumer keeps pending messages of earlier filters, so an update that lets messages bypass the user's
+ * connection is checked for all subjects. A server that cannot see the consumer assumes such an update. */
 static bool may_configure_consumer(struct judge *j, const struct consumer_config *c, bool only_creates)
 {
     const struct permissions *p = j->check->permissions;
@@ -536,21 +545,21 @@ static bool may_configure_consumer(struct judge *j, const struct consumer_config
     const bool exists = find_consumer(j, c->sourcing ? SLICE_EMPTY : name),
                is_unseen = name.len > 0 && (j->catalog == NULL || c->sourcing);
     const bool allowed = consumer_effects(c, allows_for_consumer, j);
-    if (!allowed || !permissions_deny_reading(p))
+    if (!allowed || !permissions_have_subscribe_deny(p))
         return allowed;
-    /* A watcher has no explicit acks, and so no dead letters or keys, and delivers to the user's inbox. */
+    /* A KV watcher delivers to the user's inbox, and has no explicit acks, and so no dead letters or keys. */
     const bool is_watcher =
-        c->ack_policy != CONSUMER_ACK_EXPLICIT && stays_checked(j, c->deliver_subject, false);
+        c->ack_policy != CONSUMER_ACK_EXPLICIT && reaches_only_connections(j, c->deliver_subject, false);
     if (!is_watcher && (!exists || j->adds || !consumer_config_same_filters(c, &j->consumer)) &&
         !may_consume(j, "consumer of", c, NEEDS_FILTER))
         return false;
     if (!is_watcher && !only_creates && (exists || is_unseen) && (j->adds_outlet || c->sourcing) &&
-        !may_touch(j, "update of a consumer of", SLICE_EMPTY,
-                   "delete the consumer, and send the request with the action \"create\""))
+        !filter_avoids_denied(j, "update of a consumer of", SLICE_EMPTY,
+                              "delete the consumer, and send the request with the action \"create\""))
         return false;
     /* A user who cannot receive on the deliver subject creates the consumer for others. */
     return !receivers_have_older_member(j->check->delivery) || !codec_subject_is_valid(c->deliver_subject) ||
-           !permissions_receive(p, c->deliver_subject, c->deliver_group) || may_drain(j, c);
+           !permissions_receive(p, c->deliver_subject, c->deliver_group) || cannot_discard_denied(j, c);
 }
 
 /* ---- requests ---- */
@@ -568,7 +577,7 @@ static const struct codec_json_table *const tables[] = {
     [TARGETS_CALL_RESTORE] = &restore_body_table,   [TARGETS_CALL_DIRECT_GET] = &get_request_table};
 static_assert((int)TARGETS_DEAD_LETTER_MAX == CONSUMER_SETTING_TEXT_MAX);
 
-/* Parses the body into *b, which the caller frees. *out, if it is not NULL, gets what the screen needs. */
+/* Parses the body into *b, which the caller frees. `out`, unless NULL, gets what screen.h needs of it. */
 static bool read_body(enum targets_call_kind kind, slice data, union request_body *b,
                       struct targets_reading *out, struct js_failure *why)
 {
@@ -592,7 +601,7 @@ static bool read_body(enum targets_call_kind kind, slice data, union request_bod
     return is_read;
 }
 
-void js_guard_read(enum targets_call_kind kind, slice data, struct targets_reading *out)
+void js_guard_parse_request(enum targets_call_kind kind, slice data, struct targets_reading *out)
 {
     union request_body body;
     (void)read_body(kind, data, &body, out, &(struct js_failure){}); /* The API reports a parse error. */
@@ -617,7 +626,8 @@ static bool may_restore(const struct judge *j, slice subject)
                  "a backup can name any origin, so it needs \"$JS.API.CONSUMER.CREATE.>\" in publish")));
 }
 
-/* An update that changes an effect can move what the stream holds, or hide that it does. */
+/* Returns whether the user may give the stream this configuration. An update that changes an effect
+ * (config/effects.h) can expose the stored messages, or hide that the stream has them. */
 static bool may_configure_stream(struct judge *j, struct stream_config *next, slice subject)
 {
     static const char *const reads[] = {
@@ -635,13 +645,14 @@ static bool may_configure_stream(struct judge *j, struct stream_config *next, sl
         return true;
     /* A backup can bring consumers that deliver to the user. */
     j->is_blind = kind != TARGETS_CALL_RESTORE && c->reads == TARGETS_DEFAULT && !j->administers &&
-                  !may_send_any(j, reads, j->call->stream);
-    (void)stream_effects(next, note_output, j); /* It never ends the list. */
+                  !may_send_any_request(j, reads, j->call->stream);
+    (void)stream_effects(next, note_output, j); /* note_output always returns true. */
     if (j->renames && j->opened.len > 0)
         j->opened = SLICE_LIT(">");
     return (kind != TARGETS_CALL_RESTORE || may_restore(j, subject)) && stream_effects(next, allows, j) &&
            (kind != TARGETS_CALL_UPDATE || is_same ||
-            may_touch(j, "change of the subjects, origins or destinations of", SLICE_EMPTY, NEEDS_USER));
+            filter_avoids_denied(j, "change of the subjects, origins or destinations of", SLICE_EMPTY,
+                                 NEEDS_USER));
 }
 
 static bool allows_body(struct judge *j, union request_body *b, const struct message *m)
@@ -651,10 +662,10 @@ static bool allows_body(struct judge *j, union request_body *b, const struct mes
         return may_configure_consumer(j, &b->consumer.config, b->consumer.action == ACTION_CREATE);
     case TARGETS_CALL_DIRECT_GET:
         return !b->get.no_hdr ||
-               may_touch(j, "no_hdr for", j->call->rest, NEEDS_FILTER " in the request's subject");
+               filter_avoids_denied(j, "no_hdr for", j->call->rest, NEEDS_FILTER " in the request's subject");
     case TARGETS_CALL_SNAPSHOT:
-        return may_touch(j, "backup of", SLICE_EMPTY, NEEDS_USER) &&
-               (b->snapshot.deliver_subject.len == 0 || /* A request for a lease delivers nothing. */
+        return filter_avoids_denied(j, "backup of", SLICE_EMPTY, NEEDS_USER) &&
+               (b->snapshot.deliver_subject.len == 0 || /* A backup lease delivers nothing. */
                 allows(j, &(struct effect){.kind = EFFECT_DELIVER,
                                            .setting = "deliver_subject",
                                            .subject = b->snapshot.deliver_subject}));
@@ -675,12 +686,13 @@ static bool allows_request(struct judge *j, const struct message *m)
         (kind >= TARGETS_CALL_DIRECT_GET && c->reads == TARGETS_UNCHECKED))
         return true;
     if (kind == TARGETS_CALL_PULL || kind == TARGETS_CALL_NEXT)
-        return (kind == TARGETS_CALL_PULL || may_ask_for_next(j)) && may_pull(j, m);
-    if (is_get && !is_reply_checked(j, m->reply) && !may_touch(j, "get from", j->call->rest, NEEDS_INBOX))
+        return (kind == TARGETS_CALL_PULL || may_pull_by_ack(j)) && may_pull(j, m);
+    if (is_get && !is_reply_checked(j, m->reply) &&
+        !filter_avoids_denied(j, "get from", j->call->rest, NEEDS_INBOX))
         return false;
     if (kind == TARGETS_CALL_GET || (is_get && m->data.len == 0))
         return true;
-    j->administers = !is_get && targets_administers(c, j->call);
+    j->administers = !is_get && targets_user_is_stream_admin(c, j->call);
     union request_body body;
     struct js_failure why = {0};
     const bool is_read =
@@ -694,9 +706,9 @@ static bool allows_request(struct judge *j, const struct message *m)
     return allowed;
 }
 
-/* A request that fails for a stream that the catalog lacks waits for a catalog that may lag. If the stream is
- * the request's own, it then gets the API's reply, which programs take as the sign to create the stream. */
-static void explain_missing_stream(struct judge *j)
+/* A request that names a stream which the catalog lacks first waits, because the catalog may lag. If the
+ * stream is the request's own, the client then gets "stream not found", on which programs create it. */
+static void handle_missing_stream(struct judge *j)
 {
     struct targets_check *c = j->check;
     const atomic_bool *is_current = c->delivery->host->catalog_is_current;
@@ -720,7 +732,7 @@ bool js_guard_request(struct targets_check *c, const struct targets_call *call, 
                       .account = c->principal->account->name};
     const bool allowed = allows_request(&j, m);
     if (!allowed && j.misses_stream)
-        explain_missing_stream(&j);
+        handle_missing_stream(&j);
     stream_config_free(&j.present);
     consumer_config_free(&j.consumer);
     return allowed;

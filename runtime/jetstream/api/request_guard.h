@@ -18,9 +18,9 @@ bool js_guard_request(struct targets_check *, const struct targets_call *, const
 
 /* Reads a request that js_guard_request has not read, because its publisher has no permissions or their
  * checks are off. The request creates a consumer, or creates or updates a stream. */
-void js_guard_read(enum targets_call_kind, slice body, struct targets_reading *);
+void js_guard_parse_request(enum targets_call_kind, slice body, struct targets_reading *);
 
 /* Implements delivery_host.captures: returns whether a stream would store a reply on the pattern. */
-enum delivery_capture js_guard_captures(struct delivery_host *, slice account, slice pattern);
+enum delivery_capture js_guard_stream_captures(struct delivery_host *, slice account, slice pattern);
 
 #endif

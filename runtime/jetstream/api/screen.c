@@ -23,11 +23,11 @@
 #include <stdlib.h>
 
 #define REFUSED SLICE_LIT("-")
-/* Like REFUSED, but for a restore it also refuses deliver subjects. */
+/* Permissions that allow nothing. Unlike REFUSED, they also forbid the deliver subjects in a restore. */
 #define NOTHING_ALLOWED \
     SLICE_LIT("[{\"delivers\":2,\"publish\":{\"deny\":[\">\"]},\"subscribe\":{\"deny\":[\">\"]}}]")
-/* The bytes of permissions that a restore carries. They travel in base64, which has no escapes and so needs
- * none of CLIENT_INFO_ROOM. */
+/* The most bytes of permissions in the header of a restore request. They are in base64, which has no escapes
+ * and so needs none of CLIENT_INFO_ROOM. */
 #define CHECKED_MAX ((size_t)45000)
 #define DENIALS_MAX 1000 /* the bytes of deny entries that a get or a pull for messages carries */
 
@@ -80,7 +80,7 @@ struct request {
     struct account *account;
     const struct message *m;
     const struct delivery_publisher *publisher;
-    slice call;           /* api_guard_call_of */
+    slice call;           /* the result of api_guard_request_suffix */
     struct codec_out hdr; /* the headers that the request gets; empty: it passes unchanged */
 };
 
@@ -98,7 +98,7 @@ static void mark(struct request *r, const char *name, slice value)
 
 /* Publishes a clone of the request, and returns the number of its receivers. The new headers come first,
  * where they hide any of the same names. On allocation failure it publishes nothing. */
-static uint32_t publish_marked(struct request *r)
+static uint32_t publish_with_added_headers(struct request *r)
 {
     const struct message *m = r->m;
     const uint8_t *lf = m->hdr.len == 0 ? NULL : memchr(m->hdr.ptr, '\n', m->hdr.len);
@@ -125,8 +125,8 @@ static slice checked_before(const struct request *r)
     return r->from->from != FROM_CLIENT ? import_checked(r->from, r->m) : SLICE_EMPTY;
 }
 
-/* Returns what the guard has read in this request, or NULL. */
-static const struct targets_reading *reading_of(const struct request *r)
+/* Returns what request_guard.c has parsed from this request, or NULL. */
+static const struct targets_reading *parsed_request_of(const struct request *r)
 {
     const struct targets_referral *checked = r->delivery->referral;
     return checked != NULL && r->m->data.len > 0 && checked->reading.body == r->m->data.ptr
@@ -138,9 +138,9 @@ static const struct targets_reading *reading_of(const struct request *r)
 static void screen_settings(struct request *r, enum targets_call_kind kind)
 {
     struct targets_reading own;
-    const struct targets_reading *read = reading_of(r);
+    const struct targets_reading *read = parsed_request_of(r);
     if (read == NULL && (contains(r->m->data, "midge.") || contains(r->m->data, "\\u00"))) {
-        js_guard_read(kind, r->m->data, &own);
+        js_guard_parse_request(kind, r->m->data, &own);
         read = &own;
     }
     if (read == NULL || !read->has_settings) {
@@ -253,7 +253,7 @@ bool js_needs_screen(slice subject)
 {
     if (!slice_starts(subject, SLICE_LIT("$JS.")))
         return !slice_starts(subject, SLICE_LIT("$KV."));
-    const slice call = api_guard_call_of(subject);
+    const slice call = api_guard_request_suffix(subject);
     return call.len > 0 && !slice_starts(call, SLICE_LIT(".DIRECT.GET."));
 }
 
@@ -275,14 +275,14 @@ static bool leaves_server(const struct request *r)
     return leaves && !targets_go_to_other_account(account_share(r->account), r->m->subject);
 }
 
-bool js_screen_tells_denials(const struct permissions *p)
+bool js_screen_deny_list_fits_header(const struct permissions *p)
 {
     struct codec_out no_room = codec_out_on(NULL, 0);
     permissions_put_denied(p, SLICE_EMPTY, &no_room);
     return no_room.len <= DENIALS_MAX;
 }
 
-static void mark_denied(struct request *r)
+static void add_deny_entries_header(struct request *r)
 {
     SCOPED_OUT entries = MUST_OUT;
     permissions_put_denied(r->publisher->permissions, SLICE_EMPTY, &entries);
@@ -306,30 +306,30 @@ static void screen_pull(struct request *r)
     if (leaves_server(r) && codec_headers_value_is_valid(imports->server_name))
         mark(r, UNFINISHED_WORKER_HEADER,
              unfinished_worker_text(worker, r->from->client->cid, imports->server_name, imports->server_id));
-    if (!permissions_deny_reading(p->permissions))
+    if (!permissions_have_subscribe_deny(p->permissions))
         return;
-    const bool has_data = permissions_deny_data(p->permissions),
+    const bool has_data = permissions_deny_user_subjects(p->permissions),
                may_be_stored = !slice_starts(r->m->reply, SLICE_LIT("_INBOX"));
     if ((codec_headers_get_unchecked(r->m->hdr, SLICE_LIT(UNFINISHED_LEVEL_HEADER), &level) &&
          slice_eq_str(level, UNFINISHED_LEVEL)) ||
-        (p->hides_stored && (has_data || may_be_stored) && js_screen_tells_denials(p->permissions)))
-        mark_denied(r);
-    if (p->hides_stored && has_data && may_be_stored) /* The consumer cannot judge MQTT's topics. */
+        (p->hides_stored && (has_data || may_be_stored) && js_screen_deny_list_fits_header(p->permissions)))
+        add_deny_entries_header(r);
+    if (p->hides_stored && has_data && may_be_stored) /* A consumer cannot check MQTT's topics. */
         mark(r, UNFINISHED_DENIED_HEADER, SLICE_LIT("$MQTT.>"));
 }
 
 /* A get carries the deny entries if a stream may store its reply, or the reply will not show the subject. */
 static void screen_get(struct request *r)
 {
-    const struct targets_reading *read = reading_of(r);
+    const struct targets_reading *read = parsed_request_of(r);
     if ((!slice_starts(r->m->reply, SLICE_LIT("_INBOX")) || (read != NULL && read->is_bare)) &&
-        permissions_deny_data(r->publisher->permissions) &&
-        js_screen_tells_denials(r->publisher->permissions))
-        mark_denied(r);
+        permissions_deny_user_subjects(r->publisher->permissions) &&
+        js_screen_deny_list_fits_header(r->publisher->permissions))
+        add_deny_entries_header(r);
 }
 
-/* Marks the request. Returns false if it must be dropped. */
-static bool screen_call(struct request *r)
+/* Adds headers with the publisher's permissions to the request. Returns false if it must be dropped. */
+static bool screen_api_request(struct request *r)
 {
 #define IS(name) slice_starts(r->call, SLICE_LIT(name))
     const bool pulls = r->call.len == 0 || IS(".CONSUMER.MSG.NEXT."),
@@ -353,15 +353,15 @@ bool js_screen(struct delivery *d, struct origin *from, struct account *a, const
     *takers = 0;
     if (from->from == FROM_CLIENT && p->permissions != NULL && slice_starts(m->subject, SLICE_LIT("$MQTT.")))
         return mqtt_hooks.queues.forbids(p->permissions, m->subject);
-    const slice call = api_guard_call_of(m->subject);
-    /* In the system account, a request was screened before its import. */
-    if (a->system || (call.len == 0 &&
-                      !(targets_asks_for_next(m->data) && slice_starts(m->subject, SLICE_LIT("$JS.ACK.")))))
+    const slice call = api_guard_request_suffix(m->subject);
+    /* A request in the system account was checked already, before its import. */
+    if (a->system ||
+        (call.len == 0 && !(targets_ack_is_pull(m->data) && slice_starts(m->subject, SLICE_LIT("$JS.ACK.")))))
         return false;
     struct request r = {d, from, a, m, p, call, {.grow = array_grow_out}};
-    const bool passes = screen_call(&r), is_marked = r.hdr.len > 0;
+    const bool passes = screen_api_request(&r), is_marked = r.hdr.len > 0;
     if (passes && is_marked)
-        *takers = publish_marked(&r);
+        *takers = publish_with_added_headers(&r);
     free(r.hdr.ptr);
     return !passes || is_marked;
 }
@@ -390,9 +390,9 @@ bool js_screen_allows_create(slice requester, slice account, const struct consum
     return (slice_eq(value, to) && !slice_eq(value, REFUSED)) || refuse(f, to, value);
 }
 
-/* Judges a consumer of a backup by one publisher of the record, as the guard would judge its creation. */
-static bool allows_restored(struct delivery *d, struct account *a, slice publisher,
-                            const struct consumer_config *c, struct js_failure *f)
+/* Checks a backup's consumer against one publisher's permissions, as request_guard.c checks a creation. */
+static bool allows_restored_consumer(struct delivery *d, struct account *a, slice publisher,
+                                     const struct consumer_config *c, struct js_failure *f)
 {
     const struct consumer_settings s = consumer_settings_of(c);
     struct publisher read = {};
@@ -439,8 +439,8 @@ bool js_screen_allows_restore(slice requester, struct delivery *d, struct accoun
     enum codec_json_event e = codec_json_next(&json, &token);
     for (slice publisher; allowed && (e = codec_json_next(&json, &token)) == CODEC_JSON_OBJECT &&
                           codec_json_skip(&json, e, &token, &publisher);)
-        allowed = allows_restored(d, a, publisher, c, f);
-    /* Without a record only deliveries pass, and with a broken one nothing does. */
+        allowed = allows_restored_consumer(d, a, publisher, c, f);
+    /* Without a record of permissions, a consumer may only deliver. A broken record allows nothing. */
     if (allowed && e != CODEC_JSON_ARRAY_END && (to.len > 0 || list.len > 0))
         allowed = refuse(f, to, value);
     free(room);

@@ -49,7 +49,7 @@ bool js_screen(struct delivery *, struct origin *, struct account *, const struc
 /* Returns false for acks, direct gets and puts, which js_screen passes unseen. The subject begins with $. */
 bool js_needs_screen(slice subject);
 /* Returns whether the subscribe deny list, which must exist, is short enough to accompany a get or pull. */
-bool js_screen_tells_denials(const struct permissions *);
+bool js_screen_deny_list_fits_header(const struct permissions *);
 
 /* Both return whether the requester, given by its description, may have the consumer's dead letters published
  * in the account. They are true for a consumer without midge.dead_letter. A restore also needs the

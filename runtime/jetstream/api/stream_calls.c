@@ -55,7 +55,7 @@ static bool check_consumer_settings(struct js_call *call, const struct stream_co
             js_screen_allows_create(call->r.client, call->r.account, &c, &call->failure));
 }
 
-/* Gives the request the settings that it omits, if a stream of its name exists. */
+/* Copies the midge.* settings that the request omits from the existing stream of that name, if any. */
 static bool keep_settings(struct js_call *call, struct stream_config *next)
 {
     const struct catalog_stream *s = call_stream(call);
@@ -331,7 +331,7 @@ void start_stream_purge(struct js_call *call)
 void finish_stream_purge(struct js_call *call, const struct js_task_result *answer)
 {
     call->uncounted = true;
-    /* A purge that the store has failed may have removed some messages, so its reply states no number. */
+    /* A purge that has failed in the store may have removed some messages, so its reply states no number. */
     bool is_unknown = answer->failure != NULL &&
                       (answer->count > 0 || answer->failure->error == JS_ERR_STREAM_STORE_FAILED);
     if (!is_unknown && call_failed(call, answer))

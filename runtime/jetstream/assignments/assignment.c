@@ -143,7 +143,7 @@ static void hide_secrets(struct client_info *c)
     c->jwt = c->issuer_key = SLICE_EMPTY;
 }
 
-/* Reads what this release knows of a configuration into a zeroed document. `strict` says what it does not. */
+/* Reads a configuration's known fields into a zeroed document. `strict` gets the failure for any other. */
 static bool read_config(const struct codec_json_table *table, void *config, slice json,
                         struct js_failure *strict, struct js_failure *why)
 {
@@ -381,7 +381,7 @@ void meta_snapshot_stream(struct meta_snapshot *s, const struct stream_assignmen
     codec_json_raw(&s->w, a->stream);
     put_group(&s->w, &a->group, a->has_group);
     codec_json_put_string(&s->w, "sync", a->sync);
-    /* The backup's receiver may learn of the stream only from this snapshot, and must not begin it empty. */
+    /* The backup's server may learn of the stream only from this snapshot, and must not create it empty. */
     if (a->restore_state.len > 0 || a->had_restore_state) {
         codec_json_key(&s->w, SLICE_LIT("midge_restore"));
         codec_json_raw(&s->w, SLICE_LIT("true"));

@@ -109,7 +109,7 @@ void meta_node_drop_stream(struct names *accounts, struct stream_node *s)
     free(a);
 }
 
-/* Updates the reason why an asset is stopped. The first reason stays until the asset is removed. */
+/* Updates the reason why a stream or consumer is stopped. The first reason stays until it is removed. */
 static void update_stop_reason(char **stopped, bool there, const char *unsupported)
 {
     if (!there) {
@@ -219,7 +219,6 @@ static struct stream_node *find_stream(const struct meta_engine *e, slice accoun
     return a == NULL ? NULL : names_get(&a->streams, stream);
 }
 
-/* Finds or creates the stream's node. */
 static struct stream_node *need_stream(struct meta_engine *e, const struct stream_assignment *a)
 {
     struct account_node *account = meta_node_account(&e->accounts, client_info_owner(&a->client));

@@ -78,7 +78,6 @@ static inline bool consumer_is_another(const struct consumer_assignment *a,
     return is_another(a->created, &a->group, b->created, &b->group);
 }
 
-/* Find or create a node. */
 struct account_node *meta_node_account(struct names *accounts, slice name);
 struct stream_node *meta_node_stream(struct account_node *, slice name);
 struct consumer_node *meta_node_consumer(struct stream_node *, slice name);

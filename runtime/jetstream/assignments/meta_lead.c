@@ -68,7 +68,7 @@ static bool propose(struct meta_lead *l, struct codec_out *entry, size_t json, s
 }
 
 /* A replica on a Go server drops an interest stream's messages while their consumers have not reached it, or
- * have left it. A retention in the origin makes it apply limits retention until the reconfiguration ends. */
+ * have left it. With a retention in `origin` it applies limits retention until the reconfiguration ends. */
 static void hold_interest(struct stream_assignment *a)
 {
     struct group_desired *d = &a->group.desired;
@@ -124,8 +124,8 @@ struct stream_assignment lead_assignment_for(const struct meta_request *req)
 /* ---- where a stream goes ---- */
 
 /* Fills `out` with the clusters that a stream may go to if its placement names none, the client's first. Only
- * a Go server names alternates. Without them, tags and a client of a cluster without JetStream may use any.
- */
+ * a Go server names alternates. Without alternates, any cluster is allowed if the placement has tags or the
+ * client's cluster has no JetStream. */
 static void clusters_for(const struct placement_state *placement_view, const struct client_info *client,
                          bool has_tags, struct peer_set *out)
 {
@@ -354,7 +354,7 @@ static struct consumer_assignment consumer_assignment_for(const struct meta_requ
 /* Returns whether a consumer may get midge.backoff. A Go server would ignore it.
  * A member that has not reported since this server's start is assumed to
  * know it, so that an outage does not prevent new consumers. */
-static bool all_know_backoff(const struct placement_state *s)
+static bool all_support_backoff(const struct placement_state *s)
 {
     for (size_t i = 0; i < s->count; i++) {
         const struct js_peer *p = s->members[i].peer;
@@ -379,7 +379,7 @@ bool meta_lead_put_consumer(struct meta_lead *l, const struct meta_request *req,
         lead_count_loads(l);
     if (consumer_settings_of(c).backoff.len > 0 &&
         (old == NULL || consumer_settings_of(&old->config).backoff.len == 0) &&
-        !all_know_backoff(&l->placement_view))
+        !all_support_backoff(&l->placement_view))
         return js_fail_text(f, JS_ERR_CONSUMER_INVALID_POLICY, "%s",
                             "consumer metadata \"midge.backoff\" is unknown to a server of the cluster");
     a.config = *c;

@@ -54,7 +54,7 @@ struct meta_request {
     slice subject, reply;
     int64_t now; /* ns of the Unix epoch */
     slice home;  /* a cluster to try before the client's, or empty */
-    /* A provisional refusal (js_failure) makes the request wait, which is better than a second choice. */
+    /* A provisional refusal (js_failure) makes the request wait instead of trying a worse cluster. */
     bool may_wait;
 };
 
@@ -104,13 +104,13 @@ bool meta_lead_replace_peer(struct meta_lead *, const struct meta_request *, sli
  * the meta group; with `wait` it is being drained. A file stream that has no other copy keeps its assignment,
  * and *awaits* that server. */
 bool meta_lead_leave_server(struct meta_lead *, slice peer, bool wait, int64_t now, struct js_failure *);
-/* Works like meta_lead_leave_server without `wait`, but such streams begin again, empty. */
+/* Works like meta_lead_leave_server without `wait`, but streams without another copy begin again, empty. */
 bool meta_lead_give_up_server(struct meta_lead *, slice peer, int64_t now, struct js_failure *);
 /* Returns whether the stream awaits servers that have left the meta group. */
 bool meta_lead_awaits_removed(struct meta_lead *, const struct stream_assignment *);
-/* Assigns such a stream to other servers, on which it begins again, empty. */
-bool meta_lead_begin_again(struct meta_lead *, const struct stream_assignment *, int64_t now,
-                           struct js_failure *);
+/* Assigns a stream whose only copies are on removed servers to other servers, where it begins empty. */
+bool meta_lead_restart_empty(struct meta_lead *, const struct stream_assignment *, int64_t now,
+                             struct js_failure *);
 /* Checks what meta_lead_leave_server would do, without proposing anything. Fails with JS_ERR_PEER_REMAP and a
  * list of names if a stream or durable consumer would lose its only replica or, with `wait`, if a stream
  * would get no replacement. */

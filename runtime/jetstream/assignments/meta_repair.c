@@ -399,8 +399,8 @@ bool meta_lead_awaits_removed(struct meta_lead *l, const struct stream_assignmen
     return has_copies_only_on_removed(l, a, &w);
 }
 
-bool meta_lead_begin_again(struct meta_lead *l, const struct stream_assignment *a, int64_t now,
-                           struct js_failure *f)
+bool meta_lead_restart_empty(struct meta_lead *l, const struct stream_assignment *a, int64_t now,
+                             struct js_failure *f)
 {
     const struct leaving w = {
         .ids = peers_outside_meta_group(lead_refresh(l, true), &a->group), .gives_up = true, .now = now};

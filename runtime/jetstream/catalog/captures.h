@@ -10,7 +10,7 @@ struct stream_config;
 
 /* Returns a hash, other than 0, of the name of the account's stream that captures the subject and sends
  * publish acks; or 0 if there is none. Sets whether the account has JetStream. */
-uint32_t catalog_find_captor(struct catalog *, slice account, slice subject, bool *has_account);
+uint32_t catalog_find_capturing_stream(struct catalog *, slice account, slice subject, bool *has_account);
 
 /* Returns whether an account's stream that sends PubAcks has a subject that does not begin with "$". */
 bool catalog_has_capturing_streams(struct catalog *, slice account);
@@ -37,6 +37,6 @@ bool catalog_copy_consumer(struct catalog *, slice account, slice stream, slice 
                            struct consumer_config *out);
 
 /* Returns whether the stream exists, and removes the messages that its consumers have finished. */
-bool catalog_removes_finished(struct catalog *, slice account, slice stream);
+bool catalog_stream_removes_acked(struct catalog *, slice account, slice stream);
 
 #endif

@@ -73,7 +73,7 @@ void catalog_account_drop(struct catalog *m, slice name)
         account_free(a);
 }
 
-uint32_t catalog_find_captor(struct catalog *m, slice account, slice subject, bool *has_account)
+uint32_t catalog_find_capturing_stream(struct catalog *m, slice account, slice subject, bool *has_account)
 {
     pthread_mutex_lock(&m->lock);
     const struct catalog_account *a = catalog_account(m, account);
@@ -170,7 +170,7 @@ bool catalog_copy_consumer(struct catalog *m, slice account, slice stream, slice
     return c != NULL;
 }
 
-bool catalog_removes_finished(struct catalog *m, slice account, slice stream)
+bool catalog_stream_removes_acked(struct catalog *m, slice account, slice stream)
 {
     pthread_mutex_lock(&m->lock);
     const struct catalog_stream *s = find_stream(m, account, stream);
@@ -179,8 +179,8 @@ bool catalog_removes_finished(struct catalog *m, slice account, slice stream)
     return removes;
 }
 
-bool catalog_check_twins(const struct catalog *m, const struct names *siblings, slice name,
-                         enum js_error error, struct js_failure *f)
+bool catalog_check_name_case(const struct catalog *m, const struct names *siblings, slice name,
+                             enum js_error error, struct js_failure *f)
 {
     for (size_t i = 0; m->options.ignores_case && i < siblings->count; i++) {
         const slice other = siblings->items[i].name;

@@ -70,7 +70,7 @@ struct catalog_account {
     struct catalog_limits limits;
     struct names streams;                            /* name -> struct catalog_stream */
     struct subject_owners subject_owners;            /* the subjects of these streams */
-    struct catalog_stream *copies;                   /* those of them that have a mirror or sources */
+    struct catalog_stream *copies;                   /* the streams that have a mirror or sources */
     struct catalog_totals sums[JS_REPLICAS_MAX + 1]; /* indexed by number of replicas */
     uint64_t requests;                               /* audited API requests */
     /* The number of API requests that have failed. */
@@ -89,7 +89,7 @@ struct catalog_stream {
     struct names consumers; /* name -> struct catalog_consumer */
     /* The reason why the stream cannot run on this server, such as a newer API level, or NULL if it can. */
     char *offline;
-    struct catalog_stream *next_copy, **copy_link; /* in the account's `copies` */
+    struct catalog_stream *next_copy, **copy_link; /* the links in the account's list `copies` */
     bool hidden; /* it is being restored: its name and subjects are taken, but the API hides it */
 };
 
@@ -105,7 +105,6 @@ struct catalog_consumer {
     char *offline;
 };
 
-/* Creates an empty catalog. */
 struct catalog *js_meta_new(const struct catalog_options *);
 /* Frees the catalog, which may be NULL, with all its contents. */
 void js_meta_free(struct catalog *);
@@ -185,7 +184,7 @@ enum consumer_action { ACTION_ANY, ACTION_CREATE, ACTION_UPDATE };
 enum catalog_verdict catalog_consumer_put(struct catalog_stream *, slice name, struct consumer_config *config,
                                           enum consumer_action, bool pedantic, int64_t now,
                                           struct catalog_consumer **, struct js_failure *);
-/* Works like catalog_stream_revert. */
+/* Undoes a consumer's update, as catalog_stream_revert does for a stream. */
 void catalog_consumer_revert(struct catalog_consumer *, uint64_t revision, struct consumer_config *old);
 /* Sets the end of the pause, or clears it with STORE_TIME_NONE. *old receives the previous configuration,
  * as in an update. Returns false, with no change, on allocation failure. */
@@ -207,8 +206,8 @@ bool catalog_consumer_is_counted(const struct catalog_consumer *);
 /* If the stream exceeds max_consumers, returns the newest direct consumer that counts against that limit.
  * Otherwise returns NULL. */
 struct catalog_consumer *catalog_surplus_consumer(const struct catalog_stream *);
-/* Returns whether a former leader of the stream must delete the consumer, because the next leader cannot
- * count it. That holds if it is direct, and counts against max_consumers. */
+/* Returns whether a former leader of the stream must delete the consumer, because the next leader would not
+ * know of it. That holds for a direct consumer that counts against max_consumers. */
 bool catalog_consumer_ends_with_lead(const struct catalog_consumer *);
 /* Returns whether the `direct` and `sourcing` consumers that are created through a leaf node count against
  * max_consumers, as those of clients do (hardening.limit_consumers, JS_COUNTED_KEY). */

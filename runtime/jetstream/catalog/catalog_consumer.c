@@ -23,12 +23,12 @@ struct catalog_consumer *catalog_consumer_load(struct catalog_stream *s, slice n
         return NULL;
     struct catalog_consumer *c = must_calloc(1, sizeof(*c) + name.len);
     c->name = slice_make(memcpy(c + 1, slice_ptr(name), name.len), name.len);
-    catalog_count(s, -1);
+    catalog_count_reservation(s, -1);
     pthread_mutex_lock(&s->account->meta->lock);
     names_put(&s->consumers, c->name, c);
     c->config = *config;
     pthread_mutex_unlock(&s->account->meta->lock);
-    catalog_count(s, 1);
+    catalog_count_reservation(s, 1);
     c->stream = s;
     c->created = created;
     c->serial = c->revision = ++s->account->meta->serials;
@@ -39,11 +39,11 @@ struct catalog_consumer *catalog_consumer_load(struct catalog_stream *s, slice n
 
 void catalog_consumer_drop(struct catalog_consumer *c)
 {
-    catalog_count(c->stream, -1);
+    catalog_count_reservation(c->stream, -1);
     pthread_mutex_lock(&c->stream->account->meta->lock);
     names_take(&c->stream->consumers, c->name);
     pthread_mutex_unlock(&c->stream->account->meta->lock);
-    catalog_count(c->stream, 1);
+    catalog_count_reservation(c->stream, 1);
     consumer_config_free(&c->config);
     free(c->offline);
     free(c);
@@ -123,7 +123,7 @@ static struct catalog_consumer *create(struct catalog_stream *s, slice name, str
                                        int64_t now, struct js_failure *f)
 {
     if (!check_name(name, config->durable_name.len > 0, f) ||
-        !catalog_check_twins(s->account->meta, &s->consumers, name, JS_ERR_CONSUMER_CREATE, f))
+        !catalog_check_name_case(s->account->meta, &s->consumers, name, JS_ERR_CONSUMER_CREATE, f))
         return NULL;
     struct catalog_consumer *c = catalog_consumer_load(s, name, config, now, NULL);
     if (c == NULL)
@@ -158,7 +158,7 @@ enum catalog_verdict catalog_consumer_put(struct catalog_stream *s, slice name,
         js_fail(f, JS_ERR_CONSUMER_DOES_NOT_EXIST);
         return CATALOG_REFUSED;
     }
-    if (!catalog_check_join(s, name, config, f))
+    if (!catalog_check_new_consumer(s, name, config, f))
         return CATALOG_REFUSED;
     if (unreadable != NULL)
         catalog_consumer_drop(unreadable);
@@ -173,7 +173,8 @@ struct catalog_consumer *catalog_consumer_restore(struct catalog_stream *s, slic
     struct stream_config stream = s->config;
     stream.consumer_limits = (struct stream_consumer_limits){0};
     stream.subjects.count = 0;
-    bool ok = validate_config(s->account, &stream, config, false, f) && catalog_check_rejoin(s, config, f);
+    bool ok = validate_config(s->account, &stream, config, false, f) &&
+              catalog_check_restored_consumer(s, config, f);
     return ok ? create(s, name, config, created, f) : NULL;
 }
 

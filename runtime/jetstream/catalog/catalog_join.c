@@ -18,7 +18,7 @@ bool catalog_consumer_is_counted(const struct catalog_consumer *c)
 
 /* Returns true for a consumer that feeds no mirror or source. With `claimed`, it also returns true for one
  * marked with JS_COUNTED_KEY, which a client created with `direct` or `sourcing`. */
-static bool is_counted_as(const struct catalog_consumer *c, bool claimed)
+static bool is_client_consumer(const struct catalog_consumer *c, bool claimed)
 {
     return !catalog_consumer_is_unreadable(c) &&
            (claimed ? catalog_consumer_is_counted(c) : catalog_consumer_is_public(c));
@@ -28,7 +28,7 @@ static uint64_t count_public(const struct catalog_stream *s, bool claimed)
 {
     uint64_t count = 0;
     for (size_t i = 0; i < s->consumers.count; i++)
-        count += is_counted_as(s->consumers.items[i].value, claimed);
+        count += is_client_consumer(s->consumers.items[i].value, claimed);
     return count;
 }
 
@@ -73,7 +73,7 @@ bool catalog_check_filters(const struct catalog_stream *s, slice name, const str
         return true;
     if (filters.count == 0) {
         const struct catalog_consumer *self = catalog_consumer(s, name);
-        const uint64_t others = count_public(s, false) - (self != NULL && is_counted_as(self, false));
+        const uint64_t others = count_public(s, false) - (self != NULL && is_client_consumer(self, false));
         return others == 0 || js_fail(f, JS_ERR_CONSUMER_WQ_MULTIPLE_UNFILTERED);
     }
     bool ok = true;
@@ -87,7 +87,7 @@ bool catalog_check_filters(const struct catalog_stream *s, slice name, const str
     return ok;
 }
 
-/* Only a stream with as many consumers as the limit needs a look at each, unless `counts_all` is set. */
+/* Consumers are examined one by one only if the stream has as many as the limit, or with `counts_all`. */
 static bool check_max_consumers(const struct catalog_stream *s, int64_t max_consumers, bool counts_all,
                                 struct js_failure *f)
 {
@@ -133,8 +133,8 @@ static bool check_count_and_policies(const struct catalog_stream *s, const struc
     return c->deliver_policy == DELIVER_ALL || js_fail(f, JS_ERR_CONSUMER_WQ_CONSUMER_NOT_DELIVER_ALL);
 }
 
-bool catalog_check_rejoin(const struct catalog_stream *s, const struct consumer_config *c,
-                          struct js_failure *f)
+bool catalog_check_restored_consumer(const struct catalog_stream *s, const struct consumer_config *c,
+                                     struct js_failure *f)
 {
     int64_t of_stream = s->config.max_consumers > 0 ? INT64_MAX : 0;
     /* A client can edit a backup, so all its consumers count. */
@@ -143,8 +143,8 @@ bool catalog_check_rejoin(const struct catalog_stream *s, const struct consumer_
     return c->direct || c->sourcing || check_count_and_policies(s, c, of_stream, f);
 }
 
-/* The limit that nobody has written applies only to new consumers. MQTT needs one for each server, shared
- * subscription and older session. */
+/* Returns the limit for new consumers. If none is configured, a default applies, except to MQTT's streams,
+ * which need a consumer for each server, shared subscription and older session. */
 static int64_t limit_for_new_consumers(const struct catalog_stream *s)
 {
     enum { DEFAULT_MAX_CONSUMERS = 1000 };
@@ -153,8 +153,8 @@ static int64_t limit_for_new_consumers(const struct catalog_stream *s)
                                                                      : s->config.max_consumers;
 }
 
-bool catalog_check_join(const struct catalog_stream *s, slice name, const struct consumer_config *c,
-                        struct js_failure *f)
+bool catalog_check_new_consumer(const struct catalog_stream *s, slice name, const struct consumer_config *c,
+                                struct js_failure *f)
 {
     if (c->direct || c->sourcing)
         return !has_counted_key(c) || check_max_consumers(s, limit_for_new_consumers(s), false, f);

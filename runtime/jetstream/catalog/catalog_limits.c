@@ -63,7 +63,7 @@ static size_t totals_index(int64_t replicas)
     return replicas < 1 ? 1 : replicas > JS_REPLICAS_MAX ? JS_REPLICAS_MAX : (size_t)replicas;
 }
 
-void catalog_count(const struct catalog_stream *s, int sign)
+void catalog_count_reservation(const struct catalog_stream *s, int sign)
 {
     struct catalog_totals *t = &s->account->sums[totals_index(s->config.num_replicas)];
     uint64_t one = (uint64_t)(int64_t)sign,
@@ -159,7 +159,8 @@ static bool check_consumers(const struct js_account_limits *limits, const struct
            js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
 }
 
-bool catalog_check_new(const struct catalog_account *a, const struct stream_config *c, struct js_failure *f)
+bool catalog_check_new_stream(const struct catalog_account *a, const struct stream_config *c,
+                              struct js_failure *f)
 {
     const struct js_account_limits *limits = catalog_account_limits(a, c->num_replicas);
     if (limits == NULL)

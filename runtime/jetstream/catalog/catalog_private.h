@@ -30,17 +30,18 @@ static inline struct catalog_consumer *consumer_at(const struct catalog_stream *
 
 /* Adds a stream with its consumers and reserved bytes to the totals (`sign` 1), or subtracts it (-1).
  * Subtract before each change of those, and add afterwards. */
-void catalog_count(const struct catalog_stream *, int sign);
+void catalog_count_reservation(const struct catalog_stream *, int sign);
 /* Check a new stream, or an update, against the limits of the account and the server. For an update only
  * the growth has to fit. */
-bool catalog_check_new(const struct catalog_account *, const struct stream_config *, struct js_failure *);
+bool catalog_check_new_stream(const struct catalog_account *, const struct stream_config *,
+                              struct js_failure *);
 bool catalog_check_growth(const struct catalog_account *, const struct stream_config *old,
                           const struct stream_config *, struct js_failure *);
 
 /* Refuses a new stream or consumer name that differs only in letter case from one in `siblings`, if the file
  * system ignores case. The two would share a directory. */
-bool catalog_check_twins(const struct catalog *, const struct names *siblings, slice name, enum js_error,
-                         struct js_failure *);
+bool catalog_check_name_case(const struct catalog *, const struct names *siblings, slice name, enum js_error,
+                             struct js_failure *);
 /* Check the size of a requested configuration. `old` is NULL, or the configuration that it replaces, which an
  * earlier release may have made larger than the limit. */
 bool catalog_check_stream_size(const struct stream_config *old, const struct stream_config *,
@@ -49,10 +50,11 @@ bool catalog_check_consumer_size(const struct consumer_config *old, const struct
                                  struct js_failure *);
 
 /* Checks a new consumer against max_consumers and the rules of work queues. */
-bool catalog_check_join(const struct catalog_stream *, slice name, const struct consumer_config *,
-                        struct js_failure *);
-/* Checks a restored consumer against those rules of catalog_check_join that no later update can break. */
-bool catalog_check_rejoin(const struct catalog_stream *, const struct consumer_config *, struct js_failure *);
+bool catalog_check_new_consumer(const struct catalog_stream *, slice name, const struct consumer_config *,
+                                struct js_failure *);
+/* Checks a restored consumer against the rules of catalog_check_new_consumer that no update can break. */
+bool catalog_check_restored_consumer(const struct catalog_stream *, const struct consumer_config *,
+                                     struct js_failure *);
 /* Checks that the consumer's filters overlap no other consumer's, if the stream is a work queue. */
 bool catalog_check_filters(const struct catalog_stream *, slice name, const struct consumer_config *,
                            struct js_failure *);

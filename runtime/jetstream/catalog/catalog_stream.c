@@ -78,22 +78,22 @@ static bool check_source_count(const struct stream_config *c, size_t had, struct
 static bool check_dir_name(const struct catalog_account *a, const struct stream_config *c,
                            struct js_failure *f)
 {
-    if (!catalog_check_twins(a->meta, &a->streams, c->name, JS_ERR_STREAM_CREATE, f))
+    if (!catalog_check_name_case(a->meta, &a->streams, c->name, JS_ERR_STREAM_CREATE, f))
         return false;
     return memchr(c->name.ptr, 0, c->name.len) == NULL ||
            js_fail_text(f, JS_ERR_STREAM_CREATE, "%s", "error creating store for stream");
 }
 
-/* A creation, a restore and an update all run these two functions: the first on the configuration alone, and
- * the second after the checks that only one of them has. A rule for all three belongs in one of them. */
-static bool check_alone(const struct catalog_account *a, struct stream_config *c,
-                        const struct stream_rules *rules, struct js_failure *f)
+/* Creations, restores and updates all call check_config_alone and then check_against_other_streams, with
+ * their own checks in between. A rule for all three belongs in one of the two. */
+static bool check_config_alone(const struct catalog_account *a, struct stream_config *c,
+                               const struct stream_rules *rules, struct js_failure *f)
 {
     return stream_config_check(c, rules, f) && check_server(a, c, f);
 }
 
-static bool check_among_others(const struct catalog_account *a, const struct stream_config *c,
-                               struct js_failure *f)
+static bool check_against_other_streams(const struct catalog_account *a, const struct stream_config *c,
+                                        struct js_failure *f)
 {
     return check_mirror_filter(c, f) && check_overlap(a, c, f);
 }
@@ -111,7 +111,7 @@ static bool check_creatable(const struct stream_config *c, struct js_failure *f)
 
 /* ---- lifecycle ---- */
 
-static bool is_copy(const struct catalog_stream *s)
+static bool has_mirror_or_sources(const struct catalog_stream *s)
 {
     return s->config.has_mirror || s->config.sources.count > 0;
 }
@@ -120,7 +120,7 @@ static bool is_copy(const struct catalog_stream *s)
 static void unindex_stream(struct catalog_stream *s)
 {
     subject_owners_remove(&s->account->subject_owners, s);
-    if (is_copy(s))
+    if (has_mirror_or_sources(s))
         DLIST_UNLINK(s, next_copy, copy_link);
 }
 
@@ -128,13 +128,13 @@ static void index_stream(struct catalog_stream *s)
 {
     _Atomic uint64_t *changes = s->account->meta->options.changes;
     subject_owners_add(&s->account->subject_owners, &s->config.subjects, s);
-    if (is_copy(s))
+    if (has_mirror_or_sources(s))
         DLIST_PUSH(&s->account->copies, s, next_copy, copy_link);
     if (changes != NULL)
         atomic_fetch_add(changes, 1);
 }
 
-/* Enters the stream with its configuration. */
+/* Adds the stream and its configuration to the catalog. */
 static void enter(struct catalog_account *a, struct catalog_stream *s, const struct stream_config *c)
 {
     s->account = a;
@@ -157,7 +157,7 @@ struct catalog_stream *catalog_stream_load(struct catalog_account *a, struct str
     s->serial = s->revision = ++a->meta->serials;
     s->offline = offline == NULL ? NULL : must_strdup(offline);
     *c = (struct stream_config){0};
-    catalog_count(s, 1);
+    catalog_count_reservation(s, 1);
     return s;
 }
 
@@ -165,8 +165,8 @@ enum catalog_verdict catalog_stream_create(struct catalog_account *a, struct str
                                            int64_t now, struct catalog_stream **stream, struct js_failure *f)
 {
     const struct stream_rules rules = catalog_stream_rules(a, c, pedantic);
-    if (!check_creatable(c, f) || !check_source_count(c, 0, f) || !catalog_check_new(a, c, f) ||
-        !check_alone(a, c, &rules, f))
+    if (!check_creatable(c, f) || !check_source_count(c, 0, f) || !catalog_check_new_stream(a, c, f) ||
+        !check_config_alone(a, c, &rules, f))
         return CATALOG_REFUSED;
     *stream = catalog_stream(a, c->name);
     /* The configuration of an offline stream may be known only in part, so nothing equals it. */
@@ -180,8 +180,8 @@ enum catalog_verdict catalog_stream_create(struct catalog_account *a, struct str
         js_fail(f, JS_ERR_STREAM_NAME_EXIST);
         return CATALOG_REFUSED;
     }
-    if (!catalog_check_stream_size(NULL, c, f) || !catalog_check_new(a, c, f) ||
-        !check_among_others(a, c, f) || !check_dir_name(a, c, f))
+    if (!catalog_check_stream_size(NULL, c, f) || !catalog_check_new_stream(a, c, f) ||
+        !check_against_other_streams(a, c, f) || !check_dir_name(a, c, f))
         return CATALOG_REFUSED;
     *stream = catalog_stream_load(a, c, now, NULL);
     if (*stream != NULL)
@@ -200,13 +200,13 @@ struct catalog_stream *catalog_stream_restore(struct catalog_account *a, struct 
                      "a backup cannot be restored with the metadata " TIER_RECOVER_KEY);
         return NULL;
     }
-    if (!check_alone(a, c, &rules, f) || !catalog_check_new(a, c, f))
+    if (!check_config_alone(a, c, &rules, f) || !catalog_check_new_stream(a, c, f))
         return NULL;
     if (catalog_stream(a, c->name) != NULL) {
         js_fail(f, JS_ERR_STREAM_NAME_EXIST_RESTORE_FAILED);
         return NULL;
     }
-    if (!check_among_others(a, c, f) || !check_dir_name(a, c, f))
+    if (!check_against_other_streams(a, c, f) || !check_dir_name(a, c, f))
         return NULL;
     struct catalog_stream *s = catalog_stream_load(a, c, now, NULL);
     if (s == NULL)
@@ -247,7 +247,7 @@ static void swap_config(struct catalog_stream *s, struct stream_config *c)
 {
     struct catalog_account *a = s->account;
     struct stream_config old = s->config;
-    catalog_count(s, -1);
+    catalog_count_reservation(s, -1);
     pthread_mutex_lock(&a->meta->lock);
     unindex_stream(s);
     s->config = *c;
@@ -255,7 +255,7 @@ static void swap_config(struct catalog_stream *s, struct stream_config *c)
     s->revision = ++a->meta->serials;
     index_stream(s);
     pthread_mutex_unlock(&a->meta->lock);
-    catalog_count(s, 1);
+    catalog_count_reservation(s, 1);
 }
 
 bool catalog_stream_update(struct catalog_stream *s, struct stream_config *next, bool pedantic,
@@ -263,10 +263,10 @@ bool catalog_stream_update(struct catalog_stream *s, struct stream_config *next,
 {
     struct catalog_account *a = s->account;
     const struct stream_rules rules = catalog_stream_rules(a, next, pedantic);
-    if (!check_source_count(next, s->config.sources.count, f) || !check_alone(a, next, &rules, f) ||
+    if (!check_source_count(next, s->config.sources.count, f) || !check_config_alone(a, next, &rules, f) ||
         !stream_config_check_update(&s->config, next, f) || !catalog_check_stream_size(&s->config, next, f) ||
         !catalog_check_growth(a, &s->config, next, f) || !check_consumer_limits(s, next, f) ||
-        !check_among_others(a, next, f))
+        !check_against_other_streams(a, next, f))
         return false;
     swap_config(s, next);
     return true;
@@ -289,7 +289,7 @@ void catalog_stream_drop(struct catalog_stream *s)
 {
     while (s->consumers.count > 0)
         catalog_consumer_drop(consumer_at(s, s->consumers.count - 1));
-    catalog_count(s, -1);
+    catalog_count_reservation(s, -1);
     pthread_mutex_lock(&s->account->meta->lock);
     unindex_stream(s);
     names_take(&s->account->streams, s->name);
@@ -300,8 +300,8 @@ void catalog_stream_drop(struct catalog_stream *s)
     free(s);
 }
 
-void catalog_each_copy(struct catalog *m, slice account, void (*fn)(void *ctx, const struct stream_config *),
-                       void *ctx)
+void catalog_each_stream_with_origins(struct catalog *m, slice account,
+                                      void (*fn)(void *ctx, const struct stream_config *), void *ctx)
 {
     pthread_mutex_lock(&m->lock);
     const struct catalog_account *a = catalog_account(m, account);

@@ -10,7 +10,7 @@ struct stream_config;
 
 /* Calls `fn` for each stream of the account that has a mirror or sources. `fn` must neither keep the
  * configuration nor call the catalog. */
-void catalog_each_copy(struct catalog *, slice account, void (*fn)(void *ctx, const struct stream_config *),
-                       void *ctx);
+void catalog_each_stream_with_origins(struct catalog *, slice account,
+                                      void (*fn)(void *ctx, const struct stream_config *), void *ctx);
 
 #endif

@@ -116,7 +116,7 @@ static const void *search_all(const struct subject_owners *c, const struct searc
     return search_prefix(c, slice_first(subject, fixed), fixed == subject.len, s);
 }
 
-static bool is_other(void *ctx, const void *owner)
+static bool is_other_owner(void *ctx, const void *owner)
 {
     return owner != *(const void **)ctx;
 }
@@ -124,7 +124,7 @@ static bool is_other(void *ctx, const void *owner)
 static const void *find_overlap_of_subject(const struct subject_owners *c, slice subject, const void *owner,
                                            bool skips_leading_wildcards)
 {
-    return search_all(c, &(struct search){subject, is_other, (void *)&owner}, skips_leading_wildcards);
+    return search_all(c, &(struct search){subject, is_other_owner, (void *)&owner}, skips_leading_wildcards);
 }
 
 struct each {
@@ -132,7 +132,7 @@ struct each {
     void *ctx;
 };
 
-static bool report_and_go_on(void *ctx, const void *owner)
+static bool report_owner(void *ctx, const void *owner)
 {
     const struct each *e = ctx;
     e->fn(e->ctx, owner);
@@ -142,7 +142,7 @@ static bool report_and_go_on(void *ctx, const void *owner)
 void subject_owners_each(const struct subject_owners *c, slice pattern,
                          void (*fn)(void *ctx, const void *owner), void *ctx)
 {
-    (void)search_all(c, &(struct search){pattern, report_and_go_on, &(struct each){fn, ctx}}, false);
+    (void)search_all(c, &(struct search){pattern, report_owner, &(struct each){fn, ctx}}, false);
 }
 
 /* The subjects that begin with a wildcard come first, and the others are sorted by their first byte. */

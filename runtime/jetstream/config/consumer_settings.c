@@ -234,7 +234,7 @@ bool consumer_settings_read(const struct consumer_config *c, struct consumer_set
             ok = refuse(f, p, why);
         if (s != NULL && s->needs_order)
             needs_order = p;
-        /* These two values may stay when an update removes the dead-letter subject. */
+        /* "auto" and "never" need no dead-letter subject, so that an update can remove that subject. */
         if (s != NULL && s->needs_dead_letter && !slice_eq_str(p->value, "auto") &&
             !slice_eq_str(p->value, "never"))
             needs_dead_letter = p;
@@ -284,7 +284,7 @@ bool stream_is_bucket(const struct stream_config *s)
     return kind == STREAM_KIND_KV || kind == STREAM_KIND_OBJECTS;
 }
 
-bool stream_spares_jobs(const struct stream_config *s)
+bool stream_expiry_waits(const struct stream_config *s)
 {
     return s->retention != RETENTION_LIMITS && !stream_is_bucket(s);
 }
@@ -327,24 +327,25 @@ static bool has_key(const struct codec_json_map *map, slice key)
     return found;
 }
 
-static bool inherits(const struct consumer_config *c, const struct stream_config *s)
+static bool inherits_stream_settings(const struct consumer_config *c, const struct stream_config *s)
 {
     slice only = js_metadata_get(&s->metadata, "midge.consumers");
     return c->durable_name.len > 0 && c->ack_policy == CONSUMER_ACK_EXPLICIT &&
            (only.len == 0 || is_listed(only, c->durable_name));
 }
 
-struct codec_json_map consumer_settings_offered(const struct consumer_config *c,
-                                                const struct stream_config *s,
-                                                struct codec_json_pair room[CONSUMER_SETTINGS])
+struct codec_json_map consumer_settings_from_stream(const struct consumer_config *c,
+                                                    const struct stream_config *s,
+                                                    struct codec_json_pair room[CONSUMER_SETTINGS])
 {
-    return inherits(c, s) ? consumer_settings_of_stream(s, room).metadata : (struct codec_json_map){0};
+    return inherits_stream_settings(c, s) ? consumer_settings_of_stream(s, room).metadata
+                                          : (struct codec_json_map){0};
 }
 
 bool consumer_settings_override(const struct consumer_config *c, const struct codec_json_map *old,
                                 const struct stream_config *s)
 {
-    for (size_t i = 0; i < CONSUMER_SETTINGS && inherits(c, s); i++) {
+    for (size_t i = 0; i < CONSUMER_SETTINGS && inherits_stream_settings(c, s); i++) {
         slice own = js_metadata_get(&c->metadata, settings[i].key),
               offered = js_metadata_get(&s->metadata, settings[i].key);
         if (own.len > 0 && offered.len > 0 && !slice_eq(own, offered) && !slice_eq_str(own, "auto") &&
@@ -358,7 +359,7 @@ struct codec_json_pair *consumer_settings_inherit(struct consumer_config *c, con
 {
     struct codec_json_pair room[CONSUMER_SETTINGS];
     size_t offered = consumer_settings_of_stream(s, room).metadata.count, count = c->metadata.count;
-    if (offered == 0 || !inherits(c, s))
+    if (offered == 0 || !inherits_stream_settings(c, s))
         return NULL;
     struct codec_json_pair *merged = must_calloc(count + offered, sizeof *merged);
     for (size_t i = 0; i < count; i++) {

@@ -63,7 +63,7 @@ bool consumer_needs_midge(const struct consumer_config *);
 /* Returns whether the stream is a key-value or object bucket, whose messages expire by design. */
 bool stream_is_bucket(const struct stream_config *);
 /* Returns whether the stream's max_age waits for the dead letters of its consumers (stream/jobs.h). */
-bool stream_spares_jobs(const struct stream_config *);
+bool stream_expiry_waits(const struct stream_config *);
 
 /* ---- settings that a stream's metadata holds for its consumers ---- */
 
@@ -77,10 +77,11 @@ struct consumer_config consumer_settings_of_stream(const struct stream_config *,
  * then points to the returned array, which the caller frees. Returns NULL if none applies. */
 struct codec_json_pair *consumer_settings_inherit(struct consumer_config *, const struct stream_config *);
 /* Returns the settings that the stream gives to this consumer. The caller provides their room. */
-struct codec_json_map consumer_settings_offered(const struct consumer_config *, const struct stream_config *,
-                                                struct codec_json_pair room[CONSUMER_SETTINGS]);
+struct codec_json_map consumer_settings_from_stream(const struct consumer_config *,
+                                                    const struct stream_config *,
+                                                    struct codec_json_pair room[CONSUMER_SETTINGS]);
 /* Returns whether the request `c` gives a setting a value that neither the `old` metadata nor the stream has,
- * although the stream would give it one. Only a pin keeps such a value through an update that omits it. */
+ * although the stream would give it one. Only JS_PIN_KEY makes such a value outlast updates. */
 bool consumer_settings_override(const struct consumer_config *c, const struct codec_json_map *old,
                                 const struct stream_config *);
 

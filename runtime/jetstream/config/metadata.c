@@ -154,9 +154,10 @@ const struct codec_json_pair *js_metadata_next_omitted(const struct codec_json_m
     return NULL;
 }
 
-/* Returns whether a key of `old` that the request omits is kept. An application knows nothing of a recovery
- * from a tier, which is pinned while it runs, so its update must not end that recovery. */
-static bool is_kept(const struct codec_json_map *request, const struct codec_json_map *old, slice key)
+/* Returns whether an update that omits this key of `old` keeps it. The key of a running recovery from a tier
+ * is kept even with JS_PIN_KEY, because an application's update must not end that recovery. */
+static bool key_survives_update(const struct codec_json_map *request, const struct codec_json_map *old,
+                                slice key)
 {
     slice pin = js_metadata_get(request, JS_PIN_KEY), old_pin = js_metadata_get(old, JS_PIN_KEY);
     if (slice_eq_str(key, TIER_RECOVER_KEY) || slice_eq_str(key, TIER_READ_ONLY_KEY))
@@ -173,7 +174,7 @@ struct codec_json_pair *js_metadata_keep_settings(struct codec_json_map *map,
     bool is_pinned = slice_eq_str(js_metadata_get(old, JS_PIN_KEY), "true");
     struct codec_json_pair *kept = must_calloc(old->count + 1, sizeof *kept);
     for (const struct codec_json_pair *p; (p = js_metadata_next_omitted(map, old, &at)) != NULL;) {
-        if (is_kept(map, old, p->key) && (is_pinned || !has_key(offered, p->key)))
+        if (key_survives_update(map, old, p->key) && (is_pinned || !has_key(offered, p->key)))
             kept[count++] = *p;
     }
     struct codec_json_pair *merged = merge(map, kept, count);

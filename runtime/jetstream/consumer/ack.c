@@ -261,7 +261,7 @@ void consumer_ack(struct consumer *c, const struct consumer_request *r, int64_t 
     case CODEC_ACK_UNKNOWN:
         if (slice_eq(r->data, SLICE_LIT(CONSUMER_UNSENT)))
             consumer_delivery_not_sent(c, to.stream_seq, to.timestamp);
-        else if (unfinished_end(c, r, to.stream_seq, is_outdated(c, &to), now))
+        else if (unfinished_skip_or_dead_letter(c, r, to.stream_seq, is_outdated(c, &to), now))
             return;
         break;
     }

@@ -620,8 +620,8 @@ void workers_free(struct consumer *);
 void unfinished_list(struct consumer *, const struct consumer_request *, int64_t now);
 /* Handles an ack that skips a message or makes it a dead letter, and returns false for any other payload.
  * `is_outdated` says that the ack subject is that of an earlier delivery. */
-bool unfinished_end(struct consumer *, const struct consumer_request *, uint64_t seq, bool is_outdated,
-                    int64_t now);
+bool unfinished_skip_or_dead_letter(struct consumer *, const struct consumer_request *, uint64_t seq,
+                                    bool is_outdated, int64_t now);
 
 /* ---- problems.c ---- */
 #define LOST_STATE_TEXT \

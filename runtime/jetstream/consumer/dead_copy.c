@@ -253,13 +253,13 @@ bool dead_copy_has_reason(slice hdr, slice text)
            memmem(slice_ptr(detail), detail.len, text.ptr, text.len) != NULL;
 }
 
-void dead_copy_names(slice hdr, slice *stream, slice *consumer)
+void dead_copy_read_origin(slice hdr, slice *stream, slice *consumer)
 {
     *stream = value_of(hdr, OURS "Stream");
     *consumer = value_of(hdr, OURS "Consumer");
 }
 
-bool dead_copy_is_namesake(slice hdr, const struct dead_origin *o)
+bool dead_copy_is_from_other_site(slice hdr, const struct dead_origin *o)
 {
     return slice_eq(value_of(hdr, OURS "Consumer"), o->consumer) &&
            slice_eq(value_of(hdr, OURS "Stream"), o->stream) &&
@@ -326,7 +326,7 @@ slice dead_copy_addressee(slice hdr)
     return end == NULL ? SLICE_EMPTY : slice_first(rest, (size_t)(end - rest.ptr));
 }
 
-enum store_rc dead_copy_pass_back(struct store *s, struct store_filter filter, struct store_msg *m)
+enum store_rc dead_copy_skip_redriven(struct store *s, struct store_filter filter, struct store_msg *m)
 {
     enum store_rc rc = STORE_OK;
     while (rc == STORE_OK && dead_copy_addressee(m->hdr).len > 0)

@@ -52,17 +52,17 @@ bool dead_copy_read(slice hdr, const struct dead_origin *origin, struct dead_let
  * returns false on allocation failure. */
 bool dead_copy_is_signed(slice hdr, slice data, const struct dead_origin *origin);
 /* Returns true if the dead letter has reached its stream on a path that does not check its publisher: through
- * a source, a stream import, or from a hub (targets_mark_unchecked). */
+ * a source, a stream import, or from a hub (targets_mark_letter_unverified). */
 bool dead_copy_is_unchecked(slice hdr);
 
 /* Returns true if the headers name the stream and consumer of `origin`, but another account or domain. */
-bool dead_copy_is_namesake(slice hdr, const struct dead_origin *origin);
+bool dead_copy_is_from_other_site(slice hdr, const struct dead_origin *origin);
 
 /* Returns true if `text` is the dead letter's reason, or a part of its detail. The empty text always is. */
 bool dead_copy_has_reason(slice hdr, slice text);
 
 /* Sets the stream and the consumer that a dead letter names. The slices point into its headers. */
-void dead_copy_names(slice hdr, slice *stream, slice *consumer);
+void dead_copy_read_origin(slice hdr, slice *stream, slice *consumer);
 /* Returns true if the headers claim to be those of a dead letter. */
 bool dead_copy_is_claimed(slice hdr);
 /* Returns true if the headers claim to be those of a dead letter of some consumer in this account and domain.
@@ -78,7 +78,7 @@ void dead_copy_redrive_headers(struct codec_out *, const struct dead_letter_view
 slice dead_copy_addressee(slice hdr);
 /* While *m is a redriven message, replaces it by the previous match. Returns STORE_NOT_FOUND if there is
  * none, or the store's error. Unlike the other functions, it runs on the store's thread. */
-enum store_rc dead_copy_pass_back(struct store *, struct store_filter, struct store_msg *m);
+enum store_rc dead_copy_skip_redriven(struct store *, struct store_filter, struct store_msg *m);
 /* Returns the timestamp of a redriven message's original, or 0 if its ID does not show one. */
 int64_t dead_copy_original_time(slice hdr);
 /* Returns the subject that a redriven message is to be stored under, or an empty slice. */

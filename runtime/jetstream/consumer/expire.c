@@ -18,7 +18,7 @@ static int64_t least(int64_t a, int64_t b)
 static int64_t last_expiry_age(const struct consumer *c)
 {
     int64_t age = span(c->stream->config->max_age);
-    return stream_spares_jobs(c->stream->config) ? age : age - least(age / 10 + NS_PER_SECOND, age / 4);
+    return stream_expiry_waits(c->stream->config) ? age : age - least(age / 10 + NS_PER_SECOND, age / 4);
 }
 
 /* Returns the age at which an undelivered message becomes a dead letter. If max_age does not wait for that, a
@@ -32,7 +32,7 @@ int64_t expire_after(const struct consumer *c)
         return 0;
     if (age <= 0)
         return given > 0 ? given : 0;
-    if (stream_spares_jobs(s))
+    if (stream_expiry_waits(s))
         return given > 0 ? least(given, age) : age;
     int64_t backlog =
         num_pending(c) < (uint64_t)(age / LETTER_NS) ? (int64_t)num_pending(c) * LETTER_NS : age;
@@ -94,7 +94,7 @@ static int64_t expire_redeliveries(struct consumer *c, int64_t now, unsigned bud
 static int64_t dead_letter_expiring_deliveries(struct consumer *c, int64_t now, unsigned budget)
 {
     const struct seqmap_entry *e;
-    if (c->stream->config->max_age <= 0 || stream_spares_jobs(c->stream->config))
+    if (c->stream->config->max_age <= 0 || stream_expiry_waits(c->stream->config))
         return CONSUMER_IDLE;
     while ((e = seqmap_after(&state_of(c)->pending, c->called_through)) != NULL) {
         uint64_t seq = e->key;

@@ -34,7 +34,7 @@ static bool replace_redriven_last(void *ctx, uint64_t seq, slice consumer, slice
         return true;
     enum store_rc rc = store_load(store, seq, &m);
     if (rc == STORE_OK)
-        rc = dead_copy_pass_back(store, (struct store_filter){.subjects = &subject, .count = 1}, &m);
+        rc = dead_copy_skip_redriven(store, (struct store_filter){.subjects = &subject, .count = 1}, &m);
     if (rc == STORE_OK && m.seq >= list->from)
         seqset_insert(&list->seqs, m.seq);
     r->rc = rc == STORE_NOT_FOUND ? STORE_OK : rc;

@@ -72,7 +72,7 @@ struct letter {
     uint64_t seq;
     slice hdrs, data;
 };
-struct extent {
+struct stream_end {
     uint64_t last_seq;
 };
 struct origin_name {
@@ -80,14 +80,14 @@ struct origin_name {
 };
 struct letters_config {
     struct origin_name mirror;
-    bool deny_delete; /* A sealed stream has it too. */
+    bool deny_delete; /* The dead-letter stream denies deletes, as a sealed stream does. */
 };
 struct api_reply {
     void *memory;
     struct refusal error;
     struct letter message;
     struct codec_json_strings streams;
-    struct extent state;
+    struct stream_end state;
     struct letters_config config;
     bool has_error, has_message, has_state;
 };
@@ -104,11 +104,11 @@ static const struct codec_json_field letter_rows[] = {
 };
 static const struct codec_json_table letter_table =
     CODEC_JSON_TABLE("server.StoredMsg", struct letter, letter_rows);
-static const struct codec_json_field extent_rows[] = {
-    FIELD(struct extent, last_seq, CODEC_JSON_T_UINT, KEEP),
+static const struct codec_json_field stream_end_rows[] = {
+    FIELD(struct stream_end, last_seq, CODEC_JSON_T_UINT, KEEP),
 };
 static const struct codec_json_table extent_table =
-    CODEC_JSON_TABLE("server.StreamState", struct extent, extent_rows);
+    CODEC_JSON_TABLE("server.StreamState", struct stream_end, stream_end_rows);
 static const struct codec_json_field origin_rows[] = {
     FIELD(struct origin_name, name, CODEC_JSON_T_STRING, KEEP),
 };
@@ -132,7 +132,7 @@ static const struct codec_json_table reply_table =
 
 enum step {
     STEP_FIND,    /* awaits the name of the dead-letter stream */
-    STEP_END,     /* awaits that stream's last sequence and configuration */
+    STEP_END,     /* awaits the dead-letter stream's last sequence and configuration */
     STEP_GET,     /* awaits the next letter */
     STEP_REREAD,  /* waits for this stream's store or for a cleanup, and then gets the letter `at` */
     STEP_STORE,   /* awaits the PubAck of this stream */
@@ -160,7 +160,7 @@ struct redrive {
     uint64_t without_letter; /* The held messages that stay held, because their dead letters are gone. */
     /* The reason why the last dead letter that counts in `left` could not be redriven. */
     const char *why_left;
-    struct redrive *interrupted; /* the redrive that goes on after this cleanup, or NULL */
+    struct redrive *interrupted; /* the redrive that goes on after this deletion of dead letters, or NULL */
     bool is_refused;             /* the dead-letter stream has refused a request, and would do so again */
 };
 
@@ -181,7 +181,7 @@ static bool forget_spent(struct consumer *c, uint64_t first, uint64_t last, int6
 }
 
 /* Frees the running request or cleanup. The redrive that it has interrupted takes its place. */
-static void free_running(struct consumer *c)
+static void free_running_redrive(struct consumer *c)
 {
     struct redrive *r = c->redrive;
     c->redrive = r->interrupted;
@@ -197,7 +197,7 @@ static void free_running(struct consumer *c)
 void redrive_free(struct consumer *c)
 {
     while (c->redrive != NULL)
-        free_running(c);
+        free_running_redrive(c);
 }
 
 /* ---- the end of a request ---- */
@@ -284,9 +284,9 @@ static void finish(struct consumer *c, const struct js_failure *failure, bool mo
                      (unsigned long long)remarked(c, REMARK_SPENT)->count, failure->text);
     const bool has_failed = failure != NULL && is_cleanup(c->redrive);
     redriven_confirm(c, has_failed && c->redrive->is_refused);
-    if (has_failed && c->redriven != NULL) /* The other clients get no reply, and repeat their acks. */
+    if (has_failed && c->redriven != NULL) /* The waiting clients get no reply, and repeat their acks. */
         buf_free(&c->redriven->unconfirmed);
-    free_running(c);
+    free_running_redrive(c);
     if (c->redrive != NULL || remarked(c, REMARK_SPENT)->count > 0)
         set_timer(c, TIMER_REDRIVE, has_failed && c->redrive == NULL ? now + CLEANUP_RETRY : CONSUMER_NOW);
 }
@@ -428,7 +428,7 @@ static void delete_letter(struct consumer *c, int64_t now)
     call_api(c, STEP_DELETE, "MSG.DELETE.", &w, now);
 }
 
-/* Begins a cleanup, which interrupts the running redrive. */
+/* Begins to delete the dead letters of finished messages, which interrupts the running redrive. */
 static void begin_cleanup(struct consumer *c, int64_t now)
 {
     struct redrive *r = must_malloc(sizeof *r);
@@ -533,7 +533,7 @@ static void count_redriven(struct consumer *c)
         seq_queue_push(&r->ready, r->marked);
 }
 
-/* Returns true if a limit may remove a message, or a power cut one that was not synced yet. */
+/* Returns true if a limit may remove a message, or a power cut may lose one that was not synced yet. */
 static bool may_lose_messages(const struct consumer *c)
 {
     const struct stream_config *s = c->stream->config;
@@ -690,7 +690,7 @@ static void on_dead_letter_read(struct consumer *c, const struct letter *l, int6
                     now);
     else if (wanted)
         redrive_letter(c, &v, l, now);
-    else if (!ours && dead_copy_is_namesake(l->hdrs, &self))
+    else if (!ours && dead_copy_is_from_other_site(l->hdrs, &self))
         pass_letter(c, "the dead letter names another account or domain, as it does after a rename", now);
     else
         pass_letter(c, NULL, now);
@@ -721,7 +721,8 @@ static void on_stream_names(struct consumer *c, const struct codec_json_strings 
 static void on_stream_info(struct consumer *c, const struct api_reply *a, int64_t now)
 {
     struct redrive *r = c->redrive;
-    if (a->config.deny_delete) { /* Each redrive would run the same jobs again. */
+    /* If the dead letters cannot be deleted, each redrive would run the same jobs again. */
+    if (a->config.deny_delete) {
         struct js_failure f;
         js_fail_text(&f, JS_ERR_STREAM_GENERAL,
                      "the dead-letter stream lets nobody delete its messages, so nothing was redriven");
@@ -739,7 +740,7 @@ static bool is_full(const struct refusal *r)
            slice_eq_str(r->description, store_rc_text(STORE_MAX_BYTES));
 }
 
-/* Returns true if the dead-letter stream is gone, or lets nobody delete its messages. */
+/* Returns true if the error is permanent: the dead-letter stream is gone, or denies deletes. */
 static bool is_lasting(const struct refusal *r)
 {
     return r->err_code == JS_ERR_STREAM_NOT_FOUND || r->err_code == JS_ERR_STREAM_SEALED ||

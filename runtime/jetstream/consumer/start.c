@@ -95,7 +95,7 @@ static enum store_rc skip_redriven_backwards(struct consumer *c, uint64_t *start
         c->stream->each_copy(c->stream->owner, *start, *start, stop_at_first_redriven, NULL))
         return STORE_OK;
     enum store_rc rc = store_load(c->stream->store, *start, &m);
-    if (rc == STORE_OK && (rc = dead_copy_pass_back(c->stream->store, filter_of(c), &m)) == STORE_OK)
+    if (rc == STORE_OK && (rc = dead_copy_skip_redriven(c->stream->store, filter_of(c), &m)) == STORE_OK)
         *start = m.seq;
     return rc == STORE_NOT_FOUND ? STORE_OK : rc;
 }

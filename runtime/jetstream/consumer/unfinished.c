@@ -18,7 +18,7 @@ enum {
     PAGE_DEFAULT = 100,
     PAGE_MAX = 1000,
     PAGE_BYTES = 256 << 10,
-    EXAMINED_MAX = 16384, /* messages that one request with a `state` looks at */
+    EXAMINED_MAX = 16384, /* the most messages that one request with a `state` examines */
     SUBJECT_MAX = 4096,   /* bytes; a longer subject is cut */
     BODY_MAX = 1024,
     DENIED_MAX = 64, /* With more deny entries, no subject is shown. */
@@ -91,12 +91,12 @@ static const struct codec_json_table body_table =
 
 struct page {
     uint64_t start_seq, limit;
-    enum state only; /* NOT_UNFINISHED: any state */
+    enum state only; /* the state to list; NOT_UNFINISHED lists all */
     slice denied[DENIED_MAX];
     size_t denied_count;
 };
 
-static void read_denied(slice hdr, struct page *p)
+static void read_deny_entries(slice hdr, struct page *p)
 {
     const slice name = SLICE_LIT(UNFINISHED_DENIED_HEADER);
     for (slice value; hdr.len > 0 && codec_headers_get_unchecked(hdr, name, &value);) {
@@ -124,7 +124,7 @@ static bool read_page(const struct consumer_request *r, struct page *p, struct j
         p->only++;
     const bool is_known = p->only != NOT_UNFINISHED || b.state.len == 0;
     js_document_free(&body_table, &b);
-    read_denied(r->hdr, p);
+    read_deny_entries(r->hdr, p);
     return is_known || js_fail(why, JS_ERR_BAD_REQUEST);
 }
 
@@ -267,7 +267,7 @@ struct outcome {
     const char *result, *description;
 };
 
-/* Returns why the message must stay as it is, or an outcome without a result. */
+/* Returns why the message cannot be skipped or made a dead letter, or else an outcome without a result. */
 static struct outcome find_obstacle(const struct consumer *c, uint64_t seq, enum state state, bool skips)
 {
     if (state == NOT_UNFINISHED && seq >= c->next)
@@ -298,8 +298,8 @@ static struct outcome make_dead_letter(struct consumer *c, uint64_t seq, slice r
     return (struct outcome){"dead_letter", "the message is becoming a dead letter"};
 }
 
-bool unfinished_end(struct consumer *c, const struct consumer_request *r, uint64_t seq, bool is_outdated,
-                    int64_t now)
+bool unfinished_skip_or_dead_letter(struct consumer *c, const struct consumer_request *r, uint64_t seq,
+                                    bool is_outdated, int64_t now)
 {
     const slice with_reason = SLICE_LIT(UNFINISHED_DEAD_LETTER " ");
     const bool skips = slice_eq_str(r->data, UNFINISHED_SKIP);

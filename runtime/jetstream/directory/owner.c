@@ -358,7 +358,7 @@ static bool check_key(const struct store_root *r, const struct owner_survey *v, 
     return false;
 }
 
-/* The name has about 18 bits of the key's hash. That tells a mistyped key apart, and identifies no key. */
+/* The file's name has about 18 bits of the key's hash: enough to detect a typo, but not to find the key. */
 static bool former_key_path(const struct store_root *r, slice key, char path[DISK_PATH_MAX])
 {
     char hash[8];
@@ -369,7 +369,7 @@ static bool former_key_path(const struct store_root *r, slice key, char path[DIS
 void owner_note_former_key(const struct store_root *r)
 {
     char path[DISK_PATH_MAX];
-    if (former_key_path(r, r->keys.prev_key, path)) /* Without the file, the server only refuses more. */
+    if (former_key_path(r, r->keys.prev_key, path)) /* Without the file, the key counts as unknown. */
         (void)storage_write_at(r->disk, path, DISK_CREATE, 0, SLICE_EMPTY);
 }
 

@@ -59,7 +59,7 @@ bool root_ignores_case(const struct store_root *);
 struct asset_name;
 /* Returns true if the path of a stream or consumer leads to a directory that is spelled otherwise, because
  * the file system ignores case or Unicode forms. */
-bool root_belongs_to_twin(const struct store_root *, const struct asset_name *);
+bool root_path_is_other_spelling(const struct store_root *, const struct asset_name *);
 /* Deletes everything in ROOT_STAGING except midge's records. */
 void root_clean_staging(const struct store_root *);
 

@@ -15,7 +15,7 @@
 #define VERSION        1
 #define FILE_MAX       (UINT64_C(1) << 30)
 #define DEPTH_MAX      8
-#define SHARED_ENTRIES 256        /* Several threads walk a directory with so many entries. */
+#define SHARED_ENTRIES 256        /* Several threads walk a directory with at least this many entries. */
 #define DIRECTORY      UINT64_MAX /* The size that a directory's row has. */
 
 enum { HEAD = 1 + sizeof(uint64_t), ROW = 2 * sizeof(uint64_t) }; /* A row has a path's hash, and a size. */
@@ -199,7 +199,7 @@ static enum store_rc walk_entries(struct walk *w, struct listing *l)
 }
 
 /* [any thread] Collects the rows of some entries, and adds them to those of the listing's walk. */
-static void *walk_share(void *listing)
+static void *walk_part_of_listing(void *listing)
 {
     struct listing *l = listing;
     struct walk share = {.root = l->walk->root, .visit = l->walk->visit};
@@ -224,7 +224,7 @@ static enum store_rc walk_dir(struct walk *w, const char *dir, unsigned depth)
     if (l.rc == STORE_NOT_FOUND || (depth == 1 && files_errno(l.rc) == -EACCES))
         l.rc = STORE_OK;
     if (l.rc == STORE_OK && w->threads > 1 && l.names.count >= SHARED_ENTRIES)
-        parallel_run(walk_share, &l, w->threads);
+        parallel_run(walk_part_of_listing, &l, w->threads);
     else if (l.rc == STORE_OK)
         l.rc = walk_entries(w, &l);
     files_free_list(&l.names);

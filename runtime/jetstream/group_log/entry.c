@@ -398,7 +398,7 @@ enum entry_rc entry_read(slice bytes, struct entry_scratch *room, struct entry *
     case ENTRY_SKIP:
     case ENTRY_RESET:
         e->at.seq = take_u64(&r);
-        /* The trailers of a skip are two whole numbers and then a remark (consumer_group_apply.c). */
+        /* A skip entry may be followed by two 64-bit numbers and then a remark (consumer_group_apply.c). */
         if (op == ENTRY_SKIP && reader_left(&r) < 2 * sizeof(uint64_t) && reader_left(&r) != sizeof(uint64_t))
             return check_end(&r);
         e->at.reply = op == ENTRY_RESET ? slice_make(r.p, reader_left(&r)) : SLICE_EMPTY;
@@ -470,14 +470,14 @@ static const struct codec_json_field old_fields[] = {
 static const struct codec_json_table old_table =
     CODEC_JSON_TABLE("server.streamSnapshot", struct old_state, old_fields);
 
-/* Decodes a snapshot in the older JSON form. Each of its deleted sequences becomes a run of length 1 in
+/* Decodes a snapshot in the older JSON form. Each of its deleted sequences becomes a range of length 1 in
  * *blocks. */
 static enum entry_rc read_old_state(slice json, struct entry_scratch *room, struct stream_state_head *h,
                                     slice *blocks)
 {
     struct old_state old = {0};
     struct codec_json_error error;
-    struct byte_buf runs = {0};
+    struct byte_buf ranges = {0};
     if (json.len > ENTRY_DECOMPRESSED_MAX)
         return ENTRY_BAD;
     size_t size = 256 + 8 * json.len; /* The two characters "1," decode to a number of eight bytes. */
@@ -489,14 +489,14 @@ static enum entry_rc read_old_state(slice json, struct entry_scratch *room, stru
     bool good = codec_json_read(&old_table, &old, json, &options, &error);
     for (size_t i = 0; good && i < old.deleted.count; i++) {
         good = old.deleted.items[i] > 0;
-        stream_state_put_run(&runs, (uint64_t)old.deleted.items[i], 1);
+        stream_state_put_run(&ranges, (uint64_t)old.deleted.items[i], 1);
     }
     free(block);
     *h = old.head;
     h->deleted = old.deleted.count;
-    bool full = runs.failed;
+    bool full = ranges.failed;
     buf_free(&room->bytes);
-    room->bytes = runs;
+    room->bytes = ranges;
     *blocks = buf_view(&room->bytes);
     return !good ? ENTRY_BAD : full ? ENTRY_NO_MEMORY : ENTRY_OK;
 }

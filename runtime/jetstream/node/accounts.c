@@ -99,7 +99,7 @@ static enum delivery_verdict on_request(struct delivery_service *ingress, struct
 
 /* Allows deliveries in trains (delivery/train.h). Direct gets match the API's subscription too, which must
  * not prevent that. The API's own requests form no trains, because api/screen.h checks them. */
-static bool allows_runs(struct delivery_service *)
+static bool allows_trains(struct delivery_service *)
 {
     return true;
 }
@@ -355,7 +355,7 @@ static struct js_account *add(struct js_node *n, struct account *account)
     names_put(&n->accounts_by_name, name, a);
     a->node = n;
     a->name_len = name.len;
-    a->ingress = (struct delivery_service){.take = on_request, .takes_runs = allows_runs};
+    a->ingress = (struct delivery_service){.take = on_request, .takes_trains = allows_trains};
     a->account = account_ref(account);
     internal_sub_init(&a->box, n->api_shard->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, read_request);
     a->next = n->accounts;

@@ -142,7 +142,7 @@ void js_node_route_changed(struct js_node *, slice server_name, bool there);
  * JetStream system. On a standalone server that is `same_domain`. */
 bool js_node_joins(struct js_node *, bool same_domain);
 /* [any] Returns whether this server's cluster is known, also from an earlier run, not to extend a hub. */
-bool js_node_is_apart(const struct js_node *);
+bool js_node_is_apart_from_hub(const struct js_node *);
 /* [any] Allows or forbids this server to lead the account's replicated streams and consumers. When it is
  * forbidden, the server steps down. */
 void js_node_allow_leadership(struct js_node *, slice account, bool on);

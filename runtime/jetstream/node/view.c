@@ -111,7 +111,7 @@ void js_view_dead_letters(const struct js_node *n, void (*fn)(void *ctx, const s
 uint32_t js_view_find_capturing_stream(const struct js_node *n, slice account, slice subject,
                                        bool *is_certain)
 {
-    const uint32_t captor = catalog_find_captor(n->meta, account, subject, is_certain);
+    const uint32_t captor = catalog_find_capturing_stream(n->meta, account, subject, is_certain);
     *is_certain &= !n->options.clustering.on || atomic_load(&n->member.is_led);
     return captor;
 }

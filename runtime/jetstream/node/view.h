@@ -32,8 +32,7 @@ struct net_loop *js_view_api_loop(const struct js_node *);
 /* [API loop] Calls `fn` for each account that has JetStream. */
 void js_view_accounts(const struct js_node *, void (*fn)(void *ctx, const struct js_account_view *),
                       void *ctx);
-/* [any] Returns the result of catalog_find_captor, and sets whether this server knows all streams of the
- * account. */
+/* [any] Calls catalog_find_capturing_stream, and sets whether all the account's streams are known here. */
 uint32_t js_view_find_capturing_stream(const struct js_node *, slice account, slice subject,
                                        bool *is_certain);
 /* [API loop] Returns the number of requests in the API queues of the accounts. */

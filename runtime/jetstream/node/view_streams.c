@@ -19,7 +19,7 @@
 
 /* The streams and consumers that one step checks. A stream's consumers are all checked in the same step. */
 #define ITEMS_PER_STEP     256
-#define PREFETCH_AHEAD     8 /* consumers */
+#define PREFETCH_AHEAD     8 /* how many consumers a scan prefetches */
 #define WITHHELD_REPORT_NS (60 * NS_PER_SECOND)
 #define OVERDUE_REPORT_NS  (5 * NS_PER_SECOND)
 
@@ -172,8 +172,8 @@ static void check_publishes(const struct hosted_stream *h, struct finding about,
                        (unsigned long long)service.mqtt_refusals);
 }
 
-/* Returns true if the consumer at this position is calm, and its deliver subject cannot reach the API. A scan
- * then skips it, and so the cache misses in its engine. */
+/* Returns true if the consumer at this position cannot have a problem, and its deliver subject cannot reach
+ * the API. A scan then skips it, which saves the cache misses in its engine. */
 static bool can_skip_consumer(const struct hosted_stream *h, size_t i)
 {
     const struct names *all = &h->consumers.hosted;
@@ -182,8 +182,7 @@ static bool can_skip_consumer(const struct hosted_stream *h, size_t i)
         prefetch(&((const struct hosted_consumer *)all->items[i + PREFETCH_AHEAD].value)->is_calm);
     /* This check runs only in the simulations. */
     assert(!h->shard->loop->env->one_thread || !c->is_calm || consumer_is_calm(c->engine));
-    return c->is_calm &&
-           (c->target_initial == 0 || api_guard_is_local_initial(h->account, c->target_initial));
+    return c->is_calm && (c->target_initial == 0 || api_guard_initial_is_safe(h->account, c->target_initial));
 }
 
 static void check_calm(struct hosted_consumer *c)
@@ -218,7 +217,7 @@ static void check_targets(const struct hosted_stream *h, struct finding about,
     }
 }
 
-static void put_unmatched(void *ctx, slice subject, uint64_t jobs)
+static void put_unmatched_subject(void *ctx, slice subject, uint64_t jobs)
 {
     struct codec_out *detail = ctx;
     char count[32];
@@ -231,7 +230,7 @@ static void check_jobs(const struct hosted_stream *h, struct finding about, cons
 {
     SCOPED_OUT unmatched = MUST_OUT;
     if (hosted_stream_leads(h) && hosted_stream_is_ready(h))
-        stream_each_unmatched(h->engine, put_unmatched, &unmatched);
+        stream_each_unmatched(h->engine, put_unmatched_subject, &unmatched);
     if (unmatched.len > 0)
         problem_report(sink, PROBLEM_JOBS_UNMATCHED, about, "%.*s", LOG_SLICE(codec_out_slice(&unmatched)));
     const struct overdue_jobs jobs = stream_overdue_jobs(h->engine);

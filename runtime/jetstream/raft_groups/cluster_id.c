@@ -53,7 +53,7 @@
 #include <stdio.h>
 
 #define HELLO_TTL (5 * RAFT_S)
-/* How long a server waits for the replies to its hello. The Go server sends none. */
+/* How long a server waits for other servers to state their cluster IDs. The Go server states none. */
 #define GRACE RAFT_S
 
 /* The offsets in a hello. Later releases may append fields. */
@@ -283,7 +283,7 @@ struct census {
     bool all_agree;
     /* The number of members whose hello is from an earlier term than our last entry, as in rule 10. */
     uint32_t behind;
-    bool branched, branch_leads; /* A member has branched, as in rule 13; and such a member has a leader. */
+    bool branched, branch_leads; /* A member's history contradicts ours; and it has a leader. */
 };
 
 static struct census take_census(const struct js_cluster *c, const struct raft_status *s)
@@ -433,7 +433,7 @@ static bool log_foreign(const struct js_cluster *c, const struct js_hello *h)
     return p != NULL;
 }
 
-/* Applies rules 5, 10 and 13. */
+/* Decides whether this server must stay out of the cluster, by rules 5, 10 and 13 at the top of this file. */
 static struct census update_kept_out(struct js_cluster *c)
 {
     struct js_identity *d = &c->identity;
@@ -500,7 +500,7 @@ bool js_identity_may_join(struct js_cluster *c, bool connected)
 /* ---- messages ---- */
 
 /* Returns the part of a hello that begins with the sender's clock, or nothing. */
-static slice from_clock(slice hello)
+static slice hello_from_clock_field(slice hello)
 {
     const size_t count = members_of(hello).len / sizeof(raft_id);
     return slice_from(hello, AT_MEMBERS + count * sizeof(raft_id) + JS_VOLUMES_SIZE(count) +
@@ -511,7 +511,7 @@ static slice from_clock(slice hello)
  * with a clock before that restart. A term is the time of its restart in milliseconds (raft/rollback.c). */
 static bool predates_restart(const struct js_hello *h, slice hello, uint64_t term)
 {
-    const slice wall = from_clock(hello);
+    const slice wall = hello_from_clock_field(hello);
     return h->founded && term - h->term > RAFT_TERM_LEAP && wall.len >= sizeof(uint64_t) &&
            (int64_t)get_u64(wall.ptr) / RAFT_MS < (int64_t)term;
 }
@@ -519,13 +519,13 @@ static bool predates_restart(const struct js_hello *h, slice hello, uint64_t ter
 /* Compares the history that a member's hello states with ours, for rule 13. */
 static void compare_histories(const struct js_cluster *c, struct js_hello *h, slice hello)
 {
-    const slice wall = from_clock(hello), restarts = slice_from(wall, sizeof(uint64_t));
+    const slice wall = hello_from_clock_field(hello), restarts = slice_from(wall, sizeof(uint64_t));
     if (h->id != c->identity.id || !h->founded || h->blank || h->server == c->self || restarts.len == 0 ||
         !is_member(c, h->server) || is_blank(c))
         return;
     h->clock = get_u64(wall.ptr) / RAFT_MS;
-    h->branched = js_restarts_outrank(c, restarts);
-    js_meetings_judge(c, h, restarts);
+    h->branched = js_restarts_show_other_history(c, restarts);
+    js_meetings_compare(c, h, restarts);
 }
 
 bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
@@ -551,7 +551,7 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
                 follow_recall(c, h.server, members, m->came);
     const struct raft_status s = js_group_state(c->meta.group);
     h.behind = h.term < s.pterm && (h.leader != 0 || predates_restart(&h, m->data, s.pterm));
-    const slice restarts = slice_from(from_clock(m->data), sizeof(uint64_t));
+    const slice restarts = slice_from(hello_from_clock_field(m->data), sizeof(uint64_t));
     compare_histories(c, &h, m->data);
     const struct js_hello *before = hello_of(c, h.server, m->came);
     bool foreign = is_foreign(c, &h), was_foreign = is_foreign(c, before);
@@ -561,8 +561,8 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
         js_peers_linked(c->peers, h.server, !foreign);
     if (!foreign && !d->kept_out && h.server == s.leader && h.leader == s.leader && h.term == s.term &&
         s.current) {
-        js_restarts_follow(c, restarts);
-        js_meetings_follow(c, js_restarts_skip(restarts));
+        js_restarts_adopt_from_leader(c, restarts);
+        js_meetings_adopt_from_leader(c, js_restarts_skip_in_hello(restarts));
     }
     if (d->id == 0 && s.leading)
         choose_cluster_id(c, &s);
@@ -574,7 +574,7 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
         needed |= js_generations_read(c, h.server, members,
                                       slice_from(volumes, JS_VOLUMES_SIZE(members.len / sizeof(raft_id))));
     if (h.meets)
-        needed |= js_meetings_read(c, js_restarts_skip(restarts));
+        needed |= js_meetings_read(c, js_restarts_skip_in_hello(restarts));
     if (needed || body[AT_WANTS_REPLY] != 0)
         send_hello(c, false);
     if (claims_us(c, &h))

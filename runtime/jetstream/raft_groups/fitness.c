@@ -75,7 +75,7 @@ bool js_peer_is_sound(const struct js_peer *p)
     return p != NULL && p->online && !js_peer_has_failed(p);
 }
 
-/* [any] The API loop waits for some fsyncs itself, and can then neither check the disk nor report. */
+/* [any] Returns whether the API loop is stuck in an fsync, and so can neither check the disk nor report. */
 static bool api_hangs(const struct js_cluster *c)
 {
     const int64_t since = atomic_load_explicit(&c->api_loop->busy_since, memory_order_relaxed);
@@ -308,7 +308,7 @@ void js_fitness_watch(void *wire)
             c->options.log, LOG_WRN,
             "JetStream's API waits for the disk. This server gives up what it leads where another one "
             "can serve");
-    if (hangs || w->saw_api_hang) /* The last review ends the delays of elections. */
+    if (hangs || w->saw_api_hang) /* A review after the hang ends the delays of elections. */
         c->options.review(l, c->options.meta_ctx);
     w->saw_api_hang = hangs;
     net_arm(l, &w->watch, l->now + API_HANGS_AFTER / 3, js_fitness_watch, w);

@@ -32,7 +32,7 @@ bool js_peer_can_serve(const struct js_peer *, uint64_t stream);
 bool js_peer_has_failed(const struct js_peer *);
 bool js_peer_is_sound(const struct js_peer *);
 /* [any] Returns whether the server, which may be NULL, has reported that its memory budget admits no new
- * stream or consumer. Unlike the other answers, this one is a veto. */
+ * stream or consumer. Unlike the other results in this file, this one rules the server out. */
 bool js_peer_lacks_memory(const struct js_peer *);
 
 /* ---- this server ---- */

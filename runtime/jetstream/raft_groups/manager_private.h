@@ -439,13 +439,13 @@ void js_restarts_record(struct js_cluster *, const struct raft_status *);
 /* Writes the list of restarts into a hello, at most 1 + JS_RESTARTS_MAX bytes, and returns its size. */
 size_t js_restarts_write(const struct js_cluster *, uint8_t *out);
 /* Adopts the list of restarts in the leader's hello, which may be empty. This server must be current. */
-void js_restarts_follow(struct js_cluster *, slice part);
+void js_restarts_adopt_from_leader(struct js_cluster *, slice part);
 /* Returns whether a hello's list of restarts shows another history, whose terms could lose against ours. */
-bool js_restarts_outrank(const struct js_cluster *, slice part);
+bool js_restarts_show_other_history(const struct js_cluster *, slice part);
 /* Returns the lowest clock of a hello's restarts that began well after the term, or UINT64_MAX. */
 uint64_t js_restarts_lowest_clock_after(slice part, uint64_t term);
 /* Returns the bytes of a hello that follow its list of restarts. */
-slice js_restarts_skip(slice part);
+slice js_restarts_skip_in_hello(slice part);
 /* Returns the term of the last recorded restart, or 0. */
 uint64_t js_restarts_newest(const struct js_cluster *);
 
@@ -469,12 +469,12 @@ void js_meetings_on_leader(struct js_cluster *);
 size_t js_meetings_write(const struct js_cluster *, uint8_t *out);
 /* Compares a member's recorded quorums with ours, and sets `meets` and `last_term`. Sets `branched` if one
  * side has a leaderless start that the other lacks, and the member's clocks could lose against ours. */
-void js_meetings_judge(const struct js_cluster *, struct js_hello *, slice restarts);
+void js_meetings_compare(const struct js_cluster *, struct js_hello *, slice restarts);
 /* Merges the recorded quorums in a member's hello, which the caller has kept. Returns true if this server has
  * recorded a new one of its own, which the caller must announce. */
 bool js_meetings_read(struct js_cluster *, slice part);
 /* Adopts the list of restarts in the leader's hello, which may be empty. This server must be current. */
-void js_meetings_follow(struct js_cluster *, slice part);
+void js_meetings_adopt_from_leader(struct js_cluster *, slice part);
 
 /* ---- manager.c ---- */
 

@@ -172,10 +172,10 @@ static bool lacks_meeting(slice list, slice other, raft_id server)
     return known != mark && known >> 32 <= mark >> 32;
 }
 
-void js_meetings_judge(const struct js_cluster *c, struct js_hello *h, slice restarts)
+void js_meetings_compare(const struct js_cluster *c, struct js_hello *h, slice restarts)
 {
     const struct js_meetings *m = &c->meetings;
-    const slice own = own_meetings(c), part = js_restarts_skip(restarts);
+    const slice own = own_meetings(c), part = js_restarts_skip_in_hello(restarts);
     slice list;
     if (!read_list(part, &list))
         return;
@@ -219,7 +219,7 @@ bool js_meetings_read(struct js_cluster *c, slice part)
     return has_met;
 }
 
-void js_meetings_follow(struct js_cluster *c, slice part)
+void js_meetings_adopt_from_leader(struct js_cluster *c, slice part)
 {
     struct js_meetings *m = &c->meetings;
     slice list;

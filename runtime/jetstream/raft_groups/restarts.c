@@ -130,13 +130,13 @@ static bool read_list(slice part, slice *list)
     return part.len > 0 && list->len == len;
 }
 
-slice js_restarts_skip(slice part)
+slice js_restarts_skip_in_hello(slice part)
 {
     slice list;
     return read_list(part, &list) ? slice_from(part, 1 + list.len) : SLICE_EMPTY;
 }
 
-void js_restarts_follow(struct js_cluster *c, slice part)
+void js_restarts_adopt_from_leader(struct js_cluster *c, slice part)
 {
     struct js_restarts *r = &c->restarts;
     slice list;
@@ -171,7 +171,7 @@ static bool restarts_contradict(const uint8_t *a, const uint8_t *b)
            get_u64(b + TERM) > get_u64(a + BEFORE) + RAFT_TERM_LEAP;
 }
 
-bool js_restarts_outrank(const struct js_cluster *c, slice part)
+bool js_restarts_show_other_history(const struct js_cluster *c, slice part)
 {
     const struct js_restarts *r = &c->restarts;
     slice list;

@@ -94,7 +94,7 @@ bool contents_on_heartbeat(struct upstream *in, slice hdr, int64_t now)
     return true;
 }
 
-bool contents_agree(const struct upstream *in)
+bool contents_match_origin(const struct upstream *in)
 {
     const struct contents *c = &in->contents;
     return !c->has_report || (c->doubts == 0 && in->last_received - c->reported_at < REPORT_AGE);

@@ -220,7 +220,7 @@ void handovers_recover(struct sourcing *s)
             (a.stream.len == 0 || slice_eq(a.stream, stream_config(s->options.stream)->name)))
             codec_out_put(&p->deletes[0], a.delete_subject);
         load_predecessor_position(s, p);
-        (void)add_predecessor(s, p); /* A full handover leaves it for a later start. */
+        (void)add_predecessor(s, p); /* If the handover is full, a later start finds it again. */
     }
 }
 
@@ -439,7 +439,7 @@ void handover_inherit(struct upstream *in)
 
 /* Returns the sequence through which a successor needs no message. An origin that takes acks has only the
  * messages that are still due, at any sequence. A start that was never reached ends with its source. */
-static uint64_t finished_through(const struct predecessor *p)
+static uint64_t last_seq_not_needed(const struct predecessor *p)
 {
     return p->durable || (p->began_at_start && p->seq == p->start) ? 0 : p->seq;
 }
@@ -449,8 +449,8 @@ uint64_t handover_start(const struct upstream *in, slice *identity)
     const struct handover *h = handover_of(in);
     uint64_t start = 0;
     for (const struct predecessor *p = h != NULL ? h->first : NULL; p != NULL; p = p->next) {
-        if (p->has_position && (start == 0 || finished_through(p) < start)) {
-            start = finished_through(p) + 1;
+        if (p->has_position && (start == 0 || last_seq_not_needed(p) < start)) {
+            start = last_seq_not_needed(p) + 1;
             *identity = codec_out_slice(&p->identity);
         }
     }

@@ -72,7 +72,7 @@ static slice with_time(struct sourcing *s, slice hdr, int64_t time)
 
 /* Returns the headers with their final empty line if a file store would refuse them without it. `hdr` must be
  * the result of without_origin_headers. */
-static slice completed(struct sourcing *s, slice hdr, slice data)
+static slice with_final_empty_line(struct sourcing *s, slice hdr, slice data)
 {
     struct codec_out *out = &s->hdr[1];
     if (s->config->storage != STORE_FILE || hdr.len == 0 || !record_headers_end_elsewhere(hdr, data))
@@ -141,12 +141,12 @@ static enum stream_applied store(struct upstream *in, const struct codec_ack_rep
     slice hdr = without_origin_headers(s, kind, l->hdr);
     struct origin_times times = {0};
     if (mirror) {
-        hdr = completed(s, hdr, l->data);
+        hdr = with_final_empty_line(s, hdr, l->data);
     } else {
         bool is_copy = msg_header(hdr, SLICE_LIT("Nats-Stream-Source")).len > 0;
         hdr = with_time(s, with_source(in, hdr, r->stream_seq, l->subject),
                         upstream_time_to_record(in, r->timestamp, now));
-        /* Only a copy of a copy can be in a circle. */
+        /* Only a message that was itself copied from another stream can be part of a cycle. */
         const struct stream_message m = {.subject = l->subject, .hdr = hdr, .data = l->data};
         s->path.len = 0;
         if (is_copy && has_memory(s) && !loop_extend_path(s->options.stream, &m, &s->path, now))
@@ -390,7 +390,7 @@ static void on_stalled_heartbeat(struct upstream *in, slice reply)
     s->options.sink.send(s->options.sink.ctx, &(struct stream_message){.subject = reply});
 }
 
-/* The result is that of sourcing_receive. */
+/* Handles a heartbeat of the origin's consumer. The result is that of sourcing_receive. */
 static bool take_heartbeat(struct upstream *in, slice hdr, int64_t now)
 {
     slice value;

@@ -78,7 +78,7 @@ static bool record_position(const struct upstream *in)
            stream_record_position(stream, codec_out_slice(&in->name), &p);
 }
 
-/* The bits of a FACT_STANDING, which the origin's first sequence can follow. A mirror that has none of them
+/* The bits of a FACT_STANDING, after which the origin's first sequence may follow. A mirror with no bit set
  * needs no record. */
 enum { COMPLETE = 1, ORIGIN_ABSENT = 2, HOLDS_REMOVED = 4, HAS_FIRST = 8 };
 
@@ -108,7 +108,7 @@ static struct contents recorded_contents(const struct stream *stream)
                              .holds_removed = (bits & HOLDS_REMOVED) != 0};
 }
 
-/* The runs follow the position, because earlier ones can only make a source go back too far. */
+/* The origin's server runs are recorded last: an outdated list can only make a source go back too far. */
 static bool record_runs(const struct upstream *in)
 {
     return in->check.step != CHECK_DONE || record(in, FACT_RUNS, codec_out_slice(&in->runs));

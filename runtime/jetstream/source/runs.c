@@ -6,10 +6,10 @@
 
 #include "jetstream/stream/runs.h"
 
-#define FORGOTTEN_MAX 8192 /* Bytes of older runs that a source keeps, which are about 400. */
+#define FORGOTTEN_MAX 8192 /* bytes of about 400 server runs that the origin has forgotten */
 
-/* Returns true if the list has the run. *end is then the sequence after which the next run began, or
- * UINT64_MAX if there is none. */
+/* Returns true if the list has the server run with this ID. *end is then the sequence after which the next
+ * run began, or UINT64_MAX if there is none. */
 static bool find_run(slice list, slice id, uint64_t *end)
 {
     while (list.len > 0) {
@@ -44,7 +44,7 @@ static bool has_last_run_of(slice list, slice other)
     return find_run(list, source_take_word(&other), &end);
 }
 
-/* Returns the newest of the known runs that precede the offered ones, which the origin has forgotten. */
+/* Returns the newest known server runs that precede the offered ones, which the origin has forgotten. */
 static slice forgotten_runs(slice known, slice offered)
 {
     const slice first = source_take_word(&offered);
@@ -90,7 +90,7 @@ static void compare(struct upstream *in, slice known, slice offered)
 {
     if (!runs_find_common(known, offered, &in->check.common))
         in->check.runs = RUNS_FOREIGN;
-    else /* The origin can still be in the known run, as after a snapshot of its whole machine. */
+    else /* The origin can still be in the known server run, as after a snapshot of its whole machine. */
         in->check.runs = in->check.common == UINT64_MAX ? RUNS_UNKNOWN : RUNS_SHARED;
 }
 
@@ -108,7 +108,7 @@ static void compare_backup(struct upstream *in, slice known, slice offered)
     k->descends = false;
 }
 
-void runs_take(struct upstream *in, slice offered)
+void runs_adopt_offered(struct upstream *in, slice offered)
 {
     const slice known = known_runs(in);
     in->check.runs = RUNS_UNKNOWN;
@@ -117,7 +117,7 @@ void runs_take(struct upstream *in, slice offered)
         compare(in, known, offered);
     else if (in->check.shared > 0)
         compare_backup(in, known, offered);
-    /* The probe was on the origin's leader. A durable consumer can be on a replica that lacks later runs. */
+    /* The probe was on the leader. A durable consumer can be on a replica that lacks later server runs. */
     if (in->check.probed && has_last_run_of(codec_out_slice(&in->runs), offered))
         return;
     in->runs.len = 0;

@@ -685,8 +685,8 @@ enum mirror_service sourcing_mirror_service(const struct sourcing *s)
     if (mirror == NULL || !keeps_all(s) || mirror->contents.holds_removed)
         return MIRROR_SERVES_NONE;
     if (mirror->near && mirror->error.error == JS_OK)
-        return contents_agree(mirror) && !mirror->is_beside_origin ? MIRROR_SERVES_CURRENT
-                                                                   : MIRROR_SERVES_NONE;
+        return contents_match_origin(mirror) && !mirror->is_beside_origin ? MIRROR_SERVES_CURRENT
+                                                                          : MIRROR_SERVES_NONE;
     bool stands_in = mirror->complete && mirror->origin_absent && mirror->state != UPSTREAM_SEALED;
     return stands_in ? MIRROR_SERVES_STALE : MIRROR_SERVES_NONE;
 }

@@ -65,13 +65,13 @@ struct origin_check {
     uint64_t shared; /* the last sequence of the backup from which the origin was restored, or 0 */
     bool adjoins;    /* the origin's first newer message is the one after the position */
     bool probe_timed_out;
-    /* What the runs of the origin show (runs.c). With RUNS_SHARED, it has the known history through `common`.
-     */
+    /* What the origin's list of server runs shows (runs.c). With RUNS_SHARED, the origin has the known
+     * history through `common`. */
     enum { RUNS_UNKNOWN, RUNS_SHARED, RUNS_FOREIGN } runs;
     uint64_t common;
     /* The copied messages of a former origin that a restore has brought back. */
     struct copied_range restored;
-    struct copied_range restored_runs; /* Likewise, those from after a rollback of that origin. */
+    struct copied_range restored_runs; /* The copied messages from after a rollback of that origin. */
 };
 
 /* A search backward from the stream's end. It finds the last copied message of each upstream whose position
@@ -99,16 +99,16 @@ struct rival {
     bool is_watched, yields;
     int64_t counts_from; /* Acks before this time do not prove that a rival exists. */
     uint64_t delivered;  /* The lowest delivered consumer sequence seen since `counts_from`, or UINT64_MAX. */
-    uint64_t replies;    /* Likewise, the lowest count of the consumer's flow control replies. */
+    uint64_t replies;    /* The lowest count of flow control replies seen since `counts_from`. */
 };
 
 /* How a mirror's messages compare with those that its origin still has (contents.c). */
 struct contents {
-    uint64_t first;      /* The origin has removed the mirror's messages below this sequence; or 0. */
-    bool holds_removed;  /* The origin has removed later ones too. */
-    unsigned doubts;     /* The number of reports that must still agree with the mirror. */
-    bool has_report;     /* The origin has sent a report. */
-    int64_t reported_at; /* The time of the last one. */
+    uint64_t first;     /* The origin has removed the mirror's messages below this sequence; or 0. */
+    bool holds_removed; /* The origin has also removed later messages that the mirror holds. */
+    unsigned doubts; /* The number of further reports that must match before the mirror serves gets again. */
+    bool has_report; /* The origin has sent a report. */
+    int64_t reported_at; /* The time of the origin's last report. */
 };
 
 struct upstream {
@@ -168,8 +168,8 @@ struct upstream {
     int64_t began;             /* when the upstream was created */
     struct codec_out identity; /* The identity of the origin that was last accepted; may be empty. */
     struct codec_out offered;  /* The identity of the origin that replies now; may be empty. */
-    struct codec_out runs;     /* The known runs of this origin (stream/runs.h); may be empty. */
-    uint32_t mark;             /* What a rolled-back origin is to store at the next attachment, or 0. */
+    struct codec_out runs;     /* The origin's server runs known here (stream/runs.h); may be empty. */
+    uint32_t mark; /* The marker that a rolled-back origin is to store at the next attachment, or 0. */
     struct last_copied last;
     struct origin_check check;
     bool unrecorded; /* The stream's history may lack a change of the upstream's state. */
@@ -309,16 +309,16 @@ void rival_explain(struct upstream *);
  * offered again, because earlier messages are not applied yet. */
 bool contents_on_heartbeat(struct upstream *, slice hdr, int64_t now);
 /* Returns true unless the origin's reports differ from the mirror, or have ceased. */
-bool contents_agree(const struct upstream *);
+bool contents_match_origin(const struct upstream *);
 
 /* ---- runs.c ---- */
 
-/* Takes the runs that the origin names now. Sets `runs` and `common` of the check by comparing them with
- * those that it named before. */
-void runs_take(struct upstream *, slice offered);
-/* Returns whether the lists share a run. Their histories are then the same through sequence *common. */
+/* Adopts the list of server runs that the origin reports now. Compares it with the previous list, and sets
+ * `runs` and `common` of the upstream's check. */
+void runs_adopt_offered(struct upstream *, slice offered);
+/* Returns whether the lists share a server run. The histories then agree through sequence *common. */
 bool runs_find_common(slice known, slice offered, uint64_t *common);
-/* Returns the last runs that the source has recorded, as many as an origin names. */
+/* Returns the newest server runs that the source has recorded, as many as an origin reports. */
 slice runs_newest_known(const struct upstream *);
 bool runs_are_several(slice runs);
 
@@ -338,8 +338,8 @@ void handovers_settle(struct sourcing *, bool leaving, int64_t now);
  * handovers_on_reply handles them. */
 #define DELETE_TAGS UINT32_C(0xffff0000)
 void handovers_on_reply(struct sourcing *, const struct sourcing_msg *);
-/* Takes the baseline of a predecessor that never attached, whose backlog is still due. A start that
- * a predecessor has spent stays spent. */
+/* Takes over the start position of a replaced source that never attached, whose backlog is still due. An
+ * opt_start_seq that no longer applied to it does not apply again. */
 void handover_inherit(struct upstream *);
 /* Reads the old positions again, because the stream has lost messages. */
 void handovers_locate(struct sourcing *);
@@ -406,7 +406,6 @@ void verify_ancestry(struct upstream *, slice ancestors, slice runs, slice marks
 /* The LAST_SEQUENCE of a restored mirror, which gets the messages after its backup again. */
 #define ANCESTOR_OF_MIRROR ((uint64_t)INT64_MAX)
 bool upstream_has_other_identity(const struct upstream *);
-/* Returns true if the upstream is a mirror that has stopped. */
 bool upstream_has_stopped(const struct upstream *);
 /* Ends the verification, and accepts the origin and its identity. */
 void upstream_accept_origin(struct upstream *);
@@ -417,12 +416,12 @@ void upstream_diverged(struct upstream *, const char *why, int64_t now);
 /* ---- former.c ---- */
 
 /* Records how far a source has copied the origin `identity`, before it leaves that origin or goes back. Sets
- * `mark` if the origin is to store one. */
+ * `mark` if the origin is to store a marker of its rollback. */
 void former_record(struct upstream *, slice identity);
 /* Erases the source's records of former origins. The result is that of stream_record. */
 bool former_erase(const struct sourcing *, slice name);
-/* Notes that the origin was restored from a backup of `identity` that ended at `last`. It names these runs
- * and marks. */
+/* Notes that the origin was restored from a backup of `identity` that ended at `last`. The origin reports
+ * these server runs and markers (stream/runs.h). */
 void former_note_backup(struct upstream *, slice identity, uint64_t last, slice runs, slice marks);
 /* Returns true if the source has copied this message from a former origin. */
 bool former_has_copied(const struct upstream *, const struct codec_ack_reply *);

@@ -321,7 +321,7 @@ static void stop_mirror(struct upstream *in, const char *why, int64_t now)
     in->identity.len = known_identity(in).len;
     codec_out_put(&in->identity, STOPPED);
     in->unrecorded = true;
-    if (news) /* The next probe tells the origin, which may be keeping messages for this mirror. */
+    if (news) /* The next probe tells the origin, which may keep messages for this mirror. */
         in->fails = 0;
     upstream_retry(in, true, now);
 }
@@ -385,7 +385,7 @@ static enum store_rc find_newer_copy(const struct upstream *in, uint64_t seq)
 /* Returns the last sequence that a rolled-back origin has in common with what was copied, or 0. The origin's
  * messages up to `start` are no newer than the last copied one, but that proves a common history only if its
  * clock has not gone back. It can: a machine without a battery clock starts with the time of its image, and
- * NTP corrects that before the link is up. So the time decides only for an origin that names no runs. */
+ * NTP corrects that before the link is up. So the time decides only for an origin that lists no runs. */
 static uint64_t last_common(const struct upstream *in, uint64_t start, int64_t earliest)
 {
     if (in->check.shared > 0)

@@ -245,7 +245,7 @@ static enum stream_applied append_incoming(struct stream *s, struct incoming *d,
         release_reserved_quota(s);
         return refused_by_rule(s, d);
     }
-    const bool defers_limits = replacement_precedes_limits(d);
+    const bool defers_limits = replacement_must_precede_limits(d);
     struct store_append a = {.seq = d->entry->mirrored ? d->entry->seq : 0,
                              .ts = d->ts,
                              .ttl_s = d->ttl,
@@ -272,7 +272,7 @@ static enum stream_applied append_incoming(struct stream *s, struct incoming *d,
         registry_assume_stored(&s->consumer_registry, *seq - 1);
     if (!registry_stored(&s->consumer_registry, *seq, d->subject) &&
         s->config.retention == RETENTION_WORKQUEUE)
-        unmatched_note(&s->consumer_registry.unmatched, d->subject);
+        unmatched_remember_subject(&s->consumer_registry.unmatched, d->subject);
     schedules_stored(s, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, now);
     rc = roll_up(s, d, *seq);
     if (rc != STORE_OK)
@@ -402,7 +402,7 @@ static void repeat_rollup(struct stream *s, struct incoming *d, uint64_t seq)
 {
     (void)rule_rollup(d);
     if (d->rollup != ROLLUP_NONE)
-        /* It logs a failure, and the older messages then stay. */
+        /* remove_older logs a failure, and the older messages then stay. */
         (void)remove_older(s, d->rollup == ROLLUP_SUBJECT ? d->subject : SLICE_EMPTY, seq);
 }
 
@@ -438,7 +438,7 @@ enum stream_applied stream_replay(struct stream *s, const struct stream_entry *e
         repeat_rollup(s, &d, seq);
     if (!finish)
         return STREAM_APPLIED;
-    const bool defers_limits = replacement_precedes_limits(&d);
+    const bool defers_limits = replacement_must_precede_limits(&d);
     if (e->batch.len == 0 && !defers_limits && stream_resume_policy(s) != STORE_OK)
         return STREAM_BROKEN;
     (void)rule_rollup(&d); /* sets d.rollup, and refuses nothing that was admitted */

@@ -252,10 +252,10 @@ static enum store_rc get_multi(struct stream *s, struct direct_get *g, size_t bu
     struct store_filter filter;
     enum store_rc rc = filters_of(s, g, budget, up_to, &filter);
     if (rc == STORE_OK) {
-        rc = copies_last_msgs(s, filter, r->seq > g->first ? r->seq : g->first, up_to, MULTI_MAX, on_multi,
-                              &x, &total);
+        rc = last_msgs_without_redriven(s, filter, r->seq > g->first ? r->seq : g->first, up_to, MULTI_MAX,
+                                        on_multi, &x, &total);
         if (rc == STORE_OK && total == 0 && r->seq > 0) /* Matches below `seq` make an empty batch. */
-            rc = copies_last_msgs(s, filter, g->first, up_to, MULTI_MAX, only_count, NULL, &total);
+            rc = last_msgs_without_redriven(s, filter, g->first, up_to, MULTI_MAX, only_count, NULL, &total);
     } else if (rc == STORE_NOT_FOUND) {
         rc = STORE_OK; /* No subject matches, so the reply is "No Results". */
     }
@@ -291,7 +291,7 @@ static enum store_rc load_next(struct stream *s, struct direct_get *g, struct st
     const struct get_request *r = &g->request;
     enum store_rc rc;
     if (r->last_by_subj.len > 0)
-        return copies_load_last(s, r->last_by_subj, m);
+        return load_last_without_redriven(s, r->last_by_subj, m);
     if (r->next_by_subj.len > 0)
         rc = store_next(s->store, (struct store_filter){.subjects = &r->next_by_subj, .count = 1}, g->seq, m,
                         NULL);

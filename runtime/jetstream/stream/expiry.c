@@ -121,7 +121,7 @@ static void handle_expired(struct stream *s, enum survivors survivors, int64_t n
     }
 }
 
-void expiry_remove_among_spared(struct stream *s, int64_t now)
+void expiry_remove_queued_with_older(struct stream *s, int64_t now)
 {
     handle_expired(s, SURVIVORS_ANY, now);
 }
@@ -198,7 +198,7 @@ int64_t expire_future_stamps(struct stream *s, int64_t now)
     if (!stream_may_expire(s) || !find_message_after_future_stamps(s, &st, future, &witness) ||
         witness.ts > wall - l->max_age_ns)
         return s->future_at;
-    const uint64_t spared = jobs_spared_from(s);
+    const uint64_t spared = jobs_first_kept_from_expiry(s);
     for (unsigned n = 0;
          n < FUTURE_STEP && store_next(s->store, STORE_ALL, m.seq + 1, &m, NULL) == STORE_OK &&
          m.seq < witness.seq && m.seq < spared && m.ts > future;

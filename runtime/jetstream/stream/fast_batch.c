@@ -26,7 +26,7 @@ struct fast_batch {
     uint64_t stored; /* The stream sequence of the batch's last stored message, or 0. */
     uint64_t coming; /* messages that were proposed and are not applied yet */
     uint64_t mark;   /* the reply_mark of its latest message */
-    /* The stream's last sequence after its latest message. An ack holds if a rollback keeps that. */
+    /* The stream's last sequence after the batch's latest message. Its ack holds if a rollback keeps that. */
     uint64_t through;
     /* STORE_OK, or the error of a failed write that has rolled back some of the batch's messages. */
     enum store_rc failed;
@@ -248,7 +248,7 @@ static void stored(const struct incoming *d, const struct fast_position *p, stru
 static void refused(const struct incoming *d, const struct fast_position *p, struct fast_batch **at)
 {
     struct fast_batch *b = *at;
-    b->through = stream_last(d->s); /* The refusal may rest on another publisher's message. */
+    b->through = stream_last(d->s); /* Another publisher's message may be the refusal's cause. */
     advance_landed(b);
     if (!p->gap_ok && b->last == 1) {
         reply_error(d->s, d->entry->message.reply, d->why, d->reveals_state ? reply_mark(d->s) : 0);

@@ -110,13 +110,13 @@ bool history_begin(struct incoming *d)
     if (!d->replayed && !history_log_prepare(s))
         return false;
     history_log_count(d);
-    if (d->hdr.len == 0 && !s->config.allow_msg_schedules && !runs_note_is_due(s))
+    if (d->hdr.len == 0 && !s->config.allow_msg_schedules && !runs_record_is_due(s))
         return true;
     if (!d->replayed)
         d->seq = stream_last(s) + 1;
     return (id.len == 0 || d->replayed || !keeps_id(s, d->hdr) || history_log_id(d, id)) &&
-           (is_replicated(s) || note_write(d)) && positions_note(d) && schedules_note(d) && copies_note(d) &&
-           runs_note(d);
+           (is_replicated(s) || note_write(d)) && positions_note(d) && schedules_note(d) &&
+           redriven_copy_note(d) && runs_record_present(d);
 }
 
 void history_abort(const struct incoming *d)
@@ -182,7 +182,7 @@ static void note_last_id(struct stream *s)
 
 static bool is_obsolete(void *stream, const struct fact *f)
 {
-    return schedule_fact_is_obsolete(stream, f) || copies_fact_is_obsolete(stream, f);
+    return schedule_fact_is_obsolete(stream, f) || redriven_copy_fact_is_obsolete(stream, f);
 }
 
 /* ---- erases ---- */
@@ -208,14 +208,14 @@ bool history_is_last_id(slice last, slice id)
     return slice_eq(last, id) || (is_digest(last) && slice_eq(last, digest_of_id(id, text)));
 }
 
-static void await_erase_durable(struct stream *s)
+static void await_durable_erase(struct stream *s)
 {
     struct store_progress p;
     store_progress(s->store, &p);
     s->history.erased_mark = p.written;
 }
 
-/* A mirror's last sequence may be a gap, and no publisher expects its last ID. */
+/* A mirror's last sequence may be a gap, but no publisher expects a mirror's last message ID. */
 void history_erase(struct stream *s, uint64_t seq)
 {
     char text[DIGEST_TEXT];
@@ -233,7 +233,7 @@ void history_erase(struct stream *s, uint64_t seq)
     }
     h->erased_first = h->erased_first != 0 && h->erased_first < seq ? h->erased_first : seq;
     h->erased_last = h->erased_last > seq ? h->erased_last : seq;
-    await_erase_durable(s);
+    await_durable_erase(s);
 }
 
 /* The removals of a rollup are durable by now, so no recovery needs its subject. */
@@ -249,7 +249,7 @@ static bool is_obsolete_after_erase(void *stream, const struct fact *f)
 static void finish_erases(struct stream *s)
 {
     if (stream_is_removing(s))
-        await_erase_durable(s);
+        await_durable_erase(s);
     if (stream_is_removing(s) || !stream_is_durable(s, s->history.erased_mark))
         return;
     facts_prune(&s->facts, is_obsolete_after_erase, s);
@@ -424,7 +424,7 @@ void stream_restore_last_time(struct stream *s, int64_t ts)
 /* ---- opening and closing ---- */
 
 /* Returns what a restore has left in sources.db under this name. */
-static slice restored(slice file, slice name)
+static slice restored_record(slice file, slice name)
 {
     struct side_reader r;
     struct source_entry e;
@@ -446,13 +446,13 @@ enum store_rc stream_history_open(struct stream *s, struct store *store, const s
     if (rc != STORE_OK)
         return rc;
     slice ids = files[CHECKPOINT_IDS].len > 0 ? files[CHECKPOINT_IDS]
-                                              : restored(files[CHECKPOINT_SOURCES], STREAM_IDS_SOURCE);
+                                              : restored_record(files[CHECKPOINT_SOURCES], STREAM_IDS_SOURCE);
     if (id_window(s) > 0 && msg_ids_file_through(ids) > s->ids_through) {
         rc = msg_ids_read(&s->ids, ids, &s->ids_through);
         history_log_invalidate(s);
     }
-    slice facts =
-        s->facts.index.count == 0 ? restored(files[CHECKPOINT_SOURCES], STREAM_FACTS_SOURCE) : SLICE_EMPTY;
+    slice facts = s->facts.index.count == 0 ? restored_record(files[CHECKPOINT_SOURCES], STREAM_FACTS_SOURCE)
+                                            : SLICE_EMPTY;
     if (rc != STORE_NO_MEMORY && facts.len > 0)
         rc = stream_facts_read(s, facts, st.last);
     schedules_read(s, files[CHECKPOINT_SCHEDULES]);

@@ -23,7 +23,7 @@ static uint64_t first_unread(const struct stream *s, const struct stream_consume
     return (trusted < state->delivered.stream ? trusted : state->delivered.stream) + 1;
 }
 
-uint64_t jobs_spared_from(void *stream)
+uint64_t jobs_first_kept_from_expiry(void *stream)
 {
     const struct stream *s = stream;
     uint64_t from = UINT64_MAX;
@@ -117,7 +117,7 @@ void jobs_begin_scan(struct stream *s, int64_t now)
     struct stream_jobs *j = &s->jobs;
     if (j->pass_at != 0 || now < j->rest_until || !may_scan(s) || !has_overdue_message(s, now))
         return;
-    uint64_t from = jobs_spared_from(s);
+    uint64_t from = jobs_first_kept_from_expiry(s);
     j->pass_at = from != UINT64_MAX ? from : 0;
     j->counting = (struct overdue_jobs){0};
     if (j->pass_at == 0)
@@ -126,7 +126,7 @@ void jobs_begin_scan(struct stream *s, int64_t now)
         stream_wake(s, STREAM_NOW);
 }
 
-bool jobs_pass_step(struct stream *s, size_t, int64_t now)
+bool jobs_scan_step(struct stream *s, size_t, int64_t now)
 {
     struct stream_jobs *j = &s->jobs;
     const struct store_limits *limits = &s->policy.current.limits;
@@ -145,7 +145,7 @@ bool jobs_pass_step(struct stream *s, size_t, int64_t now)
         else if (j->counting.count++ == 0)
             j->counting = (struct overdue_jobs){1, m[at].seq, time_after(m[at].ts, limits->max_age_ns)};
     }
-    expiry_remove_among_spared(s, now);
+    expiry_remove_queued_with_older(s, now);
     /* After STORE_AGAIN the scan continues when the block has been read. The next scan repeats a failed
      * read. */
     if (at == count && (rc == STORE_OK || rc == STORE_AGAIN))

@@ -70,7 +70,7 @@ void policy_start(struct stream *s)
     s->policy.current = stream_policy_of(&s->config);
     s->policy.in_store = stream_replica_store_limits(&s->config);
     s->policy.suspended = s->options.log.replays;
-    s->jobs.are_spared = stream_spares_jobs(&s->config);
+    s->jobs.are_spared = stream_expiry_waits(&s->config);
 }
 
 static enum store_rc set_store_limits(struct stream *s, const struct store_limits *limits, size_t budget)
@@ -210,7 +210,7 @@ enum store_rc policy_configure(struct stream *s, const struct stream_config *nex
     enum store_rc rc = at_once ? stream_finish_removal(s) : STORE_OK;
     if (rc != STORE_OK)
         return rc;
-    s->jobs.are_spared = stream_spares_jobs(next);
+    s->jobs.are_spared = stream_expiry_waits(next);
     rc = at_once ? begin_change(s, &limits, meta, now)
                  : store_update(s->store, &p->in_store, is_logged ? SLICE_EMPTY : meta, BEFORE_ALL_MESSAGES);
     if (rc == STORE_OK && is_logged)
@@ -222,7 +222,7 @@ enum store_rc policy_configure(struct stream *s, const struct stream_config *nex
     if (rc == STORE_OK)
         s->inflight.max_per_subject = next->max_msgs_per_subject;
     else
-        s->jobs.are_spared = stream_spares_jobs(&s->config);
+        s->jobs.are_spared = stream_expiry_waits(&s->config);
     return rc;
 }
 
@@ -253,7 +253,8 @@ uint64_t stream_age_bound(struct stream *s, const struct stream_policy *policy, 
     const struct store_limits *limits = &policy->limits;
     if (limits->max_age_ns <= 0 || limits->marker_ttl_ns > 0 || time < 0)
         return 0;
-    uint64_t young = store_age_bound(s->store, time - limits->max_age_ns), spared = jobs_spared_from(s);
+    uint64_t young = store_age_bound(s->store, time - limits->max_age_ns),
+             spared = jobs_first_kept_from_expiry(s);
     return spared < young ? spared : young;
 }
 

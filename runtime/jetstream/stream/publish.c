@@ -303,7 +303,7 @@ static bool route_publish(struct stream *s, const struct stream_publish *p, int6
     const bool fast = e.message.reply.len > 0 && fast_position_read(&e.message, text, &place);
     const bool batch = header_value(&d.headers, HEADER_BATCH_ID).len > 0;
     if (p->trace_only && (fast || (batch && s->config.allow_atomic))) {
-        /* Only the trace tells of it. To the batch, the message is lost. */
+        /* The error appears only in the trace. The batch treats the message as lost. */
         js_fail_text(&why, JS_ERR_STREAM_STORE_FAILED, "batch publish does not support trace-only messages");
         trace_outcome(&d);
         return true;
@@ -321,7 +321,7 @@ static bool route_publish(struct stream *s, const struct stream_publish *p, int6
     return fast ? fast_publish(&d, &place) : batch ? atomic_publish(&d) : propose(&d);
 }
 
-static bool strip_and_route(struct stream *s, const struct stream_publish *p, int64_t now)
+static bool strip_headers_and_route(struct stream *s, const struct stream_publish *p, int64_t now)
 {
     if (p->message.hdr.len == 0)
         return route_publish(s, p, now);
@@ -342,12 +342,11 @@ bool stream_publish(struct stream *s, const struct stream_publish *p, int64_t no
     if (!loop_check_publish(s, &p->message, &hdr, now))
         return true;
     if (hdr.len == 0 && hdr.ptr == NULL)
-        return strip_and_route(s, p, now);
+        return strip_headers_and_route(s, p, now);
     struct stream_publish copy = *p;
-    if (hdr.len > 0 &&
-        codec_out_ok(&hdr)) /* Without memory the path stays as it is, and the next hop extends it. */
+    if (hdr.len > 0 && codec_out_ok(&hdr)) /* After an allocation failure, the next hop extends Midge-Path. */
         copy.message.hdr = codec_out_slice(&hdr);
-    bool taken = strip_and_route(s, &copy, now);
+    bool taken = strip_headers_and_route(s, &copy, now);
     free(hdr.ptr);
     return taken;
 }

@@ -217,7 +217,7 @@ enum store_rc recover_lost_sequences(struct stream *s, int64_t now)
                                   : STORE_NO_MEMORY;
 }
 
-/* Returns true if the last message has ended a schedule. note_write gives that rollup the second slot. */
+/* Returns true if the last message has ended a schedule. note_write puts its rollup in the second slot. */
 static bool ends_with_schedule(const struct stream *s)
 {
     const struct fact *f = facts_get(&s->facts, FACT_ROLLUP, SLICE_LIT("\1"));

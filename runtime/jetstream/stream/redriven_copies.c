@@ -6,7 +6,7 @@
 #include "store/tail.h"
 
 /* The value of a fact is the consumer's name after its length, and then the subject. */
-bool copies_note(struct incoming *d)
+bool redriven_copy_note(struct incoming *d)
 {
     slice consumer = dead_copy_addressee(d->hdr);
     struct byte_buf value = {0};
@@ -35,14 +35,14 @@ static uint64_t sequence_of(const struct fact *f)
     return take_uv(&r);
 }
 
-slice copies_addressee(const struct stream *s, uint64_t seq)
+slice redriven_copy_consumer(const struct stream *s, uint64_t seq)
 {
     const struct fact *f = fact_of(s, seq);
     struct byte_reader r = byte_reader_of(f != NULL ? f->value : SLICE_EMPTY);
     return f != NULL ? take_bytes(&r, take_uv(&r)) : SLICE_EMPTY;
 }
 
-bool copies_fact_is_obsolete(struct stream *s, const struct fact *f)
+bool redriven_copy_fact_is_obsolete(struct stream *s, const struct fact *f)
 {
     slice subject;
     return f->kind == FACT_REDRIVEN && sequence_of(f) <= stream_last(s) &&
@@ -51,14 +51,14 @@ bool copies_fact_is_obsolete(struct stream *s, const struct fact *f)
 
 static bool report(struct stream *s, const struct fact *f, consumer_copy_fn *fn, void *ctx)
 {
-    if (f == NULL || copies_fact_is_obsolete(s, f))
+    if (f == NULL || redriven_copy_fact_is_obsolete(s, f))
         return true;
     struct byte_reader r = byte_reader_of(f->value);
     slice consumer = take_bytes(&r, take_uv(&r)), subject = take_bytes(&r, reader_left(&r));
     return r.bad || fn(ctx, sequence_of(f), consumer, subject);
 }
 
-bool copies_each(void *stream, uint64_t first, uint64_t last, consumer_copy_fn *fn, void *ctx)
+bool redriven_copies_each(void *stream, uint64_t first, uint64_t last, consumer_copy_fn *fn, void *ctx)
 {
     struct stream *s = stream;
     bool goes_on = true;
@@ -76,11 +76,11 @@ bool copies_each(void *stream, uint64_t first, uint64_t last, consumer_copy_fn *
     return goes_on;
 }
 
-enum store_rc copies_load_last(struct stream *s, slice filter, struct store_msg *m)
+enum store_rc load_last_without_redriven(struct stream *s, slice filter, struct store_msg *m)
 {
     enum store_rc rc = store_load_last(s->store, filter, m);
     if (rc == STORE_OK && m->hdr.len > 0 && s->config.retention != RETENTION_WORKQUEUE)
-        rc = dead_copy_pass_back(s->store, (struct store_filter){.subjects = &filter, .count = 1}, m);
+        rc = dead_copy_skip_redriven(s->store, (struct store_filter){.subjects = &filter, .count = 1}, m);
     return rc;
 }
 
@@ -98,8 +98,8 @@ static bool note_last(void *ctx, uint64_t first, uint64_t last)
     return true;
 }
 
-/* Replaces each copy in the set by the last other message of its subject. */
-static enum store_rc replace_copies(struct stream *s, struct seqset *seqs)
+/* Replaces each redriven message in the set by the last other message of its subject. */
+static enum store_rc replace_redriven(struct stream *s, struct seqset *seqs)
 {
     for (uint64_t seq = 0, last; seqset_next_run(seqs, seq + 1, &seq, &last);) {
         const struct fact *f = fact_of(s, seq);
@@ -111,7 +111,8 @@ static enum store_rc replace_copies(struct stream *s, struct seqset *seqs)
         const slice subject = take_bytes(&r, reader_left(&r));
         enum store_rc rc = store_load(s->store, seq, &m);
         if (rc == STORE_OK)
-            rc = dead_copy_pass_back(s->store, (struct store_filter){.subjects = &subject, .count = 1}, &m);
+            rc = dead_copy_skip_redriven(s->store, (struct store_filter){.subjects = &subject, .count = 1},
+                                         &m);
         if (rc != STORE_OK && rc != STORE_NOT_FOUND)
             return rc;
         if (rc == STORE_OK)
@@ -122,7 +123,8 @@ static enum store_rc replace_copies(struct stream *s, struct seqset *seqs)
 }
 
 /* A reply shows one moment of the stream, so it cannot wait for a read once it has begun. */
-static enum store_rc report_lasts(struct stream *s, const struct seqset *seqs, store_msg_fn fn, void *ctx)
+static enum store_rc report_last_messages(struct stream *s, const struct seqset *seqs, store_msg_fn fn,
+                                          void *ctx)
 {
     struct store_msg m;
     enum store_rc rc = STORE_OK;
@@ -138,18 +140,19 @@ static enum store_rc report_lasts(struct stream *s, const struct seqset *seqs, s
     return rc;
 }
 
-enum store_rc copies_last_msgs(struct stream *s, struct store_filter filter, uint64_t min_seq,
-                               uint64_t max_seq, size_t allowed, store_msg_fn fn, void *ctx, uint64_t *total)
+enum store_rc last_msgs_without_redriven(struct stream *s, struct store_filter filter, uint64_t min_seq,
+                                         uint64_t max_seq, size_t allowed, store_msg_fn fn, void *ctx,
+                                         uint64_t *total)
 {
     struct last_search x = {.stream = s};
     enum store_rc rc =
         s->facts.had_redriven ? store_last_seqs(s->store, filter, max_seq, allowed, note_last, &x) : STORE_OK;
     if (!x.has_copy) {
         rc = store_last_msgs(s->store, filter, min_seq, max_seq, allowed, fn, ctx, total);
-    } else if (rc == STORE_OK && (rc = replace_copies(s, &x.seqs)) == STORE_OK) {
+    } else if (rc == STORE_OK && (rc = replace_redriven(s, &x.seqs)) == STORE_OK) {
         seqset_remove_below(&x.seqs, min_seq);
         *total = x.seqs.count;
-        rc = report_lasts(s, &x.seqs, fn, ctx);
+        rc = report_last_messages(s, &x.seqs, fn, ctx);
     }
     seqset_free(&x.seqs);
     return rc;

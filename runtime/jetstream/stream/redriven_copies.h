@@ -14,17 +14,18 @@
 struct incoming;
 
 /* Records the message if a redrive has stored it. Returns false on allocation failure. */
-bool copies_note(struct incoming *);
+bool redriven_copy_note(struct incoming *);
 /* Returns the consumer for which a redrive has stored the message, or an empty slice for any other. */
-slice copies_addressee(const struct stream *, uint64_t seq);
+slice redriven_copy_consumer(const struct stream *, uint64_t seq);
 /* Implements consumer_stream.each_copy. */
-bool copies_each(void *stream, uint64_t first, uint64_t last, consumer_copy_fn *, void *ctx);
+bool redriven_copies_each(void *stream, uint64_t first, uint64_t last, consumer_copy_fn *, void *ctx);
 /* Returns true for the FACT_REDRIVEN of a message that has left the stream. */
-bool copies_fact_is_obsolete(struct stream *, const struct fact *);
+bool redriven_copy_fact_is_obsolete(struct stream *, const struct fact *);
 /* Works like store_load_last, as if the stream had no redriven messages. */
-enum store_rc copies_load_last(struct stream *, slice filter, struct store_msg *);
+enum store_rc load_last_without_redriven(struct stream *, slice filter, struct store_msg *);
 /* Works like store_last_msgs, as if the stream had no redriven messages. */
-enum store_rc copies_last_msgs(struct stream *, struct store_filter, uint64_t min_seq, uint64_t max_seq,
-                               size_t allowed, store_msg_fn fn, void *ctx, uint64_t *total);
+enum store_rc last_msgs_without_redriven(struct stream *, struct store_filter, uint64_t min_seq,
+                                         uint64_t max_seq, size_t allowed, store_msg_fn fn, void *ctx,
+                                         uint64_t *total);
 
 #endif

@@ -93,7 +93,7 @@ void removals_repeat(struct stream *s, int64_t now)
     }
 }
 
-void removals_rewound(struct stream *s, uint64_t last)
+void removals_after_rollback(struct stream *s, uint64_t last)
 {
     for (struct removal_request *r = s->removal_requests; r != NULL; r = r->next)
         r->through = r->through < last ? r->through : last;

@@ -45,7 +45,7 @@ bool replacement_adds_no_bytes(const struct incoming *d)
 }
 
 /* Under a Go leader every replica enforces the limits first, as that leader does. */
-bool replacement_precedes_limits(const struct incoming *d)
+bool replacement_must_precede_limits(const struct incoming *d)
 {
     return d->hdr.len > 0 && d->entry->batch.len == 0 && schedule_ended_by(d).len > 0 &&
            (!is_replicated(d->s) || d->entry->decision.made);

@@ -111,7 +111,7 @@ static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consum
     struct need n = {.stream = s,
                      .holder = holder,
                      .seq = seq,
-                     .addressee = copies_addressee(s, seq),
+                     .addressee = redriven_copy_consumer(s, seq),
                      .consumed = consumed};
     if (stream_may_lack_consumers(s) || (holder != NULL && holder->needs(holder, seq, subject)))
         return true;

@@ -119,9 +119,9 @@ enum verdict rule_expected_subject_seq(struct incoming *d)
     enum store_rc rc = d->s->tier != NULL ? tiering_last_of(d->s, subject, true, &last)
                                           : stream_last_of(d->s, subject, &last);
     if (rc == STORE_OK && last != want &&
-        copies_addressee(d->s, last).len > 0) { /* A get omits that message. */
+        redriven_copy_consumer(d->s, last).len > 0) { /* Gets omit a redriven message. */
         struct store_msg m;
-        rc = copies_load_last(d->s, subject, &m);
+        rc = load_last_without_redriven(d->s, subject, &m);
         last = rc == STORE_OK ? m.seq : 0;
         rc = rc == STORE_NOT_FOUND ? STORE_OK : rc;
     }
@@ -180,7 +180,7 @@ enum verdict rule_duplicate(struct incoming *d)
     slice id = header_value(&d->headers, HEADER_MSG_ID);
     if (id.len == 0 || s->config.has_mirror || !keeps_id(s, d->hdr))
         return VERDICT_PASS;
-    /* Without a configured window only the leader decides, because one of the Go server stores the retry. */
+    /* Without a duplicate window only the leader checks the ID, because a Go leader stores the retry. */
     if (s->config.duplicate_window == 0 && d->admitted && is_replicated(s) &&
         dead_copy_addressee(d->hdr).len == 0)
         return VERDICT_PASS;

@@ -114,7 +114,7 @@ static slice with_present_run(const struct stream *s, const struct fact *f, char
     return with_run_appended(past_runs(s, f, text), id, stream_last(s), text);
 }
 
-void stream_runs_declare_first(struct stream *s)
+void stream_runs_declare_creation(struct stream *s)
 {
     s->history.is_first_run = true;
 }
@@ -197,7 +197,7 @@ void runs_keep_epochs(struct stream *s)
         (void)stream_record(s, FACT_RUNS, SLICE_EMPTY, runs); /* The next epoch then fails too. */
 }
 
-bool runs_note_is_due(struct stream *s)
+bool runs_record_is_due(struct stream *s)
 {
     if (s->history.has_noted_run || s->history.is_first_run || is_replicated(s))
         return false;
@@ -207,11 +207,11 @@ bool runs_note_is_due(struct stream *s)
     return !s->history.has_noted_run;
 }
 
-bool runs_note(struct incoming *d)
+bool runs_record_present(struct incoming *d)
 {
     struct stream *s = d->s;
     char text[RUNS_TEXT_MAX];
-    if (d->replayed || !runs_note_is_due(s))
+    if (d->replayed || !runs_record_is_due(s))
         return true;
     const struct fact *f = facts_get(&s->facts, FACT_RUNS, SLICE_EMPTY);
     s->history.has_noted_run = history_note(d, FACT_RUNS, SLICE_EMPTY, with_present_run(s, f, text));

@@ -23,7 +23,7 @@ struct incoming;
 
 /* Declares that this server run is the only one that has created the stream with this creation time, so that
  * the run needs no record. Call it before the stream is opened, on a new and empty store. */
-void stream_runs_declare_first(struct stream *);
+void stream_runs_declare_creation(struct stream *);
 /* Writes the stream's server runs as the member midge_runs, for a source's consumer or a backup, and begins
  * the record if there is none. Writes nothing if the stream cannot record now. */
 void stream_runs_write(struct stream *, struct codec_json_writer *);
@@ -41,8 +41,8 @@ bool runs_need_epoch(const struct stream *);
 /* [leader] Adds the epochs to the list of server runs, if any. Call it before an epoch replaces another. */
 void runs_keep_epochs(struct stream *);
 /* Returns true if the next message has to record the present server run. */
-bool runs_note_is_due(struct stream *);
+bool runs_record_is_due(struct stream *);
 /* Records the present server run if it is due, for history_begin. Returns false on allocation failure. */
-bool runs_note(struct incoming *);
+bool runs_record_present(struct incoming *);
 
 #endif

@@ -419,7 +419,7 @@ static void copy_headers(struct codec_out *out, slice hdr, bool keeps_stamp)
         size_t len = end == NULL ? hdr.len - at : (size_t)(end - hdr.ptr) + 1 - at;
         slice line = slice_make(hdr.ptr + at, len);
         if (at > 0 && len > 2 && copy_action_for(COPY_SCHEDULE, line, NULL) == COPY_KEEP &&
-            (keeps_stamp || !stamp_is_in(line)))
+            (keeps_stamp || !stamp_is_in_headers(line)))
             codec_out_put(out, line);
         at += len;
     }
@@ -449,7 +449,7 @@ static void write_headers(struct codec_out *out, const struct store_msg *schedul
     uint8_t text[64];
     headers_read(&h, schedule->hdr);
     out->len = 0;
-    /* The publisher of the source has not chosen the target. */
+    /* The source message's publisher has not chosen the target, so its publisher's header is dropped. */
     copy_headers(out, from->hdr, from->seq == schedule->seq);
     add(out, HEADER_SCHEDULER, schedule->subject);
     add(out, HEADER_SCHEDULE_NEXT, next == STORE_TIME_NONE ? SLICE_LIT("purge") : time_text(text, next));

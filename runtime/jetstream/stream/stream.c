@@ -110,7 +110,7 @@ struct store_hooks stream_own_hooks(struct stream *s)
                                 .log = on_log,
                                 .ready = on_ready,
                                 .expired = on_expired,
-                                .spared_from = jobs_spared_from};
+                                .spared_from = jobs_first_kept_from_expiry};
 }
 
 static void on_local_changed(void *ctx, int64_t msgs, int64_t bytes, uint64_t seq, slice subject)
@@ -141,7 +141,7 @@ struct store_hooks stream_store_hooks(struct stream *s)
 
 struct store_limits stream_store_limits(const struct stream_config *c)
 {
-    return (struct store_limits){.max_age_ns = stream_spares_jobs(c) ? 0 : stream_limits(c).max_age_ns,
+    return (struct store_limits){.max_age_ns = stream_expiry_waits(c) ? 0 : stream_limits(c).max_age_ns,
                                  .discard = c->discard,
                                  .allow_ttl = c->allow_msg_ttl,
                                  .marker_ttl_ns = c->subject_delete_marker_ttl};
@@ -168,7 +168,7 @@ static enum long_step chore_step(struct long_task *task, size_t budget, int64_t 
 static void make_chores(struct stream *s)
 {
     static bool (*const steps[CHORES])(struct stream *, size_t, int64_t) = {
-        bulk_removal_step, expire, jobs_pass_step, schedules_fire, policy_change_step, purge_step};
+        bulk_removal_step, expire, jobs_scan_step, schedules_fire, policy_change_step, purge_step};
     for (size_t i = 0; i < CHORES; i++)
         s->chores[i] = (struct chore){.task.step = chore_step, .stream = s, .step = steps[i]};
 }
@@ -272,7 +272,7 @@ struct stream *stream_new(const struct stream_options *o)
                                        .max_payload = o->max_payload,
                                        .memory = o->memory,
                                        .ack_v2 = o->ack_v2,
-                                       .each_copy = copies_each,
+                                       .each_copy = redriven_copies_each,
                                        .owner = s};
     return s;
 }
@@ -393,7 +393,7 @@ bool stream_roll_back(struct stream *s, int64_t now)
         return false;
     store_state(s->store, &st);
     history_undo(s, st.last);
-    removals_rewound(s, st.last);
+    removals_after_rollback(s, st.last);
     if (!is_replicated(s) && (!history_log_after_failure(s) || recover_rollups(s) != STORE_OK))
         return false;
     recover_last_id(s, st.last);
@@ -455,9 +455,9 @@ static int64_t time_for_ids(struct stream *s, int64_t wall)
     return s->clock_confirmed || stream_last_time(s) > wall ? wall : stream_last_time(s);
 }
 
-/* Returns how many of the oldest ids may go, in a stream with lasting ones. Each stays for a duplicate window
- * after the later ones have displaced it, and after a restart. In that time MQTT marks the releases that
- * still need theirs (mqtt/upkeep/releases.c). */
+/* Returns how many of the oldest IDs may be dropped, in a stream that keeps IDs beyond its window. Each stays
+ * for a duplicate window after later ones have displaced it, and after a restart. In that time MQTT marks the
+ * releases that still need theirs (mqtt/upkeep/releases.c). */
 static size_t count_displaced_ids(struct stream *s, size_t most, int64_t time)
 {
     if (s->keeps_ids_since == 0 || s->keeps_ids_since > time)
@@ -558,7 +558,7 @@ static void maintain(struct stream *s, int64_t now)
     }
     if (s->maintain_at == STORE_TIME_NONE || s->maintain_at > now)
         return;
-    (void)store_commit(s->store); /* The store reports a failure with its progress. */
+    (void)store_commit(s->store); /* store_progress reports a failure later. */
     /* The store logs a failure, and retries at the next maintenance. */
     (void)store_maintain(s->store, stream_wall(s, now));
     if (stream_roll_back(s, now))
@@ -612,7 +612,7 @@ void stream_set_wall_offset(struct stream *s, int64_t offset, int64_t now)
 {
     if (s->ids.count > 0 && offset != s->view.wall_offset)
         history_log_invalidate(s);
-    /* A replica whose clock was never confirmed is being corrected, and its IDs have the right times. */
+    /* An unconfirmed replica's clock is being corrected, and its IDs already have the leader's times. */
     bool is_step = s->clock_confirmed || !is_replicated(s);
     msg_ids_shift(&s->ids, is_step ? offset - s->view.wall_offset : 0, now + offset);
     s->view.wall_offset = offset;

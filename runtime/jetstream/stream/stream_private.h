@@ -91,15 +91,15 @@ struct history_state {
     /* The sequence of the last message with notes in the newest file, or 0. `noted_ts` is its timestamp. */
     uint64_t noted_seq;
     int64_t noted_ts;
-    /* The sequences among which messages have been erased since the history was last written anew, or zeros.
-     * That is done again when the store is durable up to `erased_mark`. */
+    /* The range of sequences in which messages have been erased since the history was last rewritten, or
+     * zeros. It is rewritten again when the store is durable up to `erased_mark`. */
     uint64_t erased_first, erased_last, erased_mark;
     bool has_snapshot_ids;
     bool gained_sources; /* see stream_gained_sources */
-    bool is_first_run;   /* see stream_runs_declare_first */
-    bool has_noted_run;  /* The next message need not record the run (runs.h). */
-    bool has_noted_text; /* The notes have had a fact other than the runs, which may show an ID or a subject.
-                          */
+    bool is_first_run;   /* see stream_runs_declare_creation */
+    bool has_noted_run;  /* The next message need not record the server run (runs.h). */
+    /* The history has had a fact other than the server runs, and so may hold an ID or a subject. */
+    bool has_noted_text;
     struct byte_buf note;
 };
 
@@ -173,7 +173,7 @@ struct stream {
     struct bulk_removal *removal;             /* bulk_removal.h; or NULL */
     struct purge *purges;                     /* running and queued purges, oldest first */
     struct removal_request *removal_requests; /* all purges and deletes that have no reply yet */
-    size_t postponed_removals;                /* those of them that wait for descriptors */
+    size_t postponed_removals;                /* how many of those wait for file descriptors */
     bool purging;        /* a purge step is running: its removals are reported together */
     unsigned on_request; /* not 0 while a delete or a rollup removes messages, and no limit does */
     struct fetcher *fetchers;
@@ -185,7 +185,7 @@ struct stream {
     int64_t expire_at;
     struct byte_buf expired; /* expired messages that may need delete markers */
     int64_t forget_at;       /* when message ids expire next */
-    int64_t keeps_ids_since; /* When the lasting ids were first too many since the stream was opened, or 0. */
+    int64_t keeps_ids_since; /* When the open stream first had too many long-lived IDs, or 0. */
     /* The earliest time at which the leader may step down again for lack of disk space. */
     int64_t may_step_down_at;
     bool replicas_full; /* backpressure.h */
@@ -203,7 +203,7 @@ struct stream {
     int64_t warn_of_age_at; /* The earliest time for the next warning that max_age will end a schedule. */
     int64_t future_at;      /* The earliest time for the next search of expire_future_stamps. */
     bool clock_confirmed;   /* A quorum has agreed with the clock since the stream was opened. */
-    int64_t warn_full_at;   /* The earliest time for the next warning of an omitted marker. */
+    int64_t warn_full_at;   /* The next warning that a delete marker found no room waits until then. */
     struct misses misses;
     int64_t warn_again; /* The earliest time for the next warning about republishing, loops or schedules. */
 
@@ -467,11 +467,11 @@ static inline int64_t sooner(int64_t a, int64_t b)
 
 /* Implements store_hooks.expired: queues the message for a removal or a delete marker. */
 void on_expired(void *ctx, const struct store_msg *, enum store_expire_why, bool last_of_subject);
-/* Expires the first messages if a clock that was ahead has stamped them, and max_age has passed all the same.
- * Returns when to call it again, or STORE_TIME_NONE. */
+/* Expires the first messages if a clock that was ahead has stamped them, and a later message shows that
+ * max_age has passed. Returns when to call it again, or STORE_TIME_NONE. */
 int64_t expire_future_stamps(struct stream *, int64_t now);
 /* Removes the messages that on_expired has queued. Their subjects may have older messages that must stay. */
-void expiry_remove_among_spared(struct stream *, int64_t now);
+void expiry_remove_queued_with_older(struct stream *, int64_t now);
 /* Takes one step of expiry. Returns true if more messages are due. */
 bool expire(struct stream *, size_t budget, int64_t now);
 /* Advances `expire_at` for a message that was just stored. */
@@ -508,7 +508,7 @@ bool republish_to(struct stream *, slice subject, int64_t now, slice *to);
 /* Republishes the message to `to` once `mark` is durable. `last` is the previous sequence on the subject, or
  * 0. */
 void republish(struct stream *, slice to, const struct store_msg *, uint64_t last, uint64_t mark);
-/* Does the same with a reply subject, which only the sink sees. */
+/* Republishes the stored message to `to`, with a reply subject that only the sink sees. */
 void republish_live(struct stream *, slice to, slice reply, const struct store_msg *, uint64_t last,
                     uint64_t mark);
 /* Appends the message's headers and those that a republish or a direct get adds (Nats-Stream, Nats-Subject,
@@ -527,7 +527,6 @@ static inline enum long_step step_result(enum store_rc rc)
 {
     return rc == STORE_MORE ? LONG_MORE : rc == STORE_AGAIN ? LONG_WAIT : LONG_DONE;
 }
-/* Replaces the buffer's content. */
 void out_set(struct codec_out *, slice bytes);
 
 /* Returns the hooks through which a tier reports to the stream. The local store reports to the tier through
@@ -551,7 +550,7 @@ enum store_rc tiering_result(const struct stream *, enum store_rc);
 enum store_rc tiering_roll_back(struct stream *);
 void tiering_step_down(struct stream *);
 uint64_t tiering_folded_subjects(const struct stream *);
-/* These work likewise, but the stream must have a tier. */
+/* These also work like the functions of tier/tier.h, but the stream must have a tier. */
 void tiering_local_changed(struct stream *, int64_t msgs, int64_t bytes, uint64_t seq, slice subject);
 void tiering_local_progress(struct stream *, enum store_rc);
 enum store_rc tiering_last_of(struct stream *, slice subject, bool may_wait, uint64_t *last);
@@ -570,9 +569,8 @@ enum store_rc remove_one(struct stream *, uint64_t seq, bool erase, struct js_fa
 bool purge_step(struct stream *, size_t budget, int64_t now);
 /* Makes another attempt at each postponed request. */
 void removals_repeat(struct stream *, int64_t now);
-/* Keeps the requests from removing the messages that will follow `last`. Call it after a rollback. */
-void removals_rewound(struct stream *, uint64_t last);
-/* Frees all requests without a reply. */
+/* After a rollback, keeps postponed requests from removing new messages that reuse sequences after `last`. */
+void removals_after_rollback(struct stream *, uint64_t last);
 void removals_free(struct stream *);
 
 /* ---- bulk_removal.c ---- */
@@ -675,7 +673,7 @@ void history_log_invalidate(struct stream *);
 void history_log_retire(struct stream *);
 /* Writes a checkpoint if one is due. */
 void history_log_turn(struct stream *);
-/* Replaces all files of the notes by a checkpoint. Returns false if it has to be called again later. */
+/* Replaces all files of the history's log by a checkpoint. Returns false if it must be called again. */
 bool history_log_rewrite(struct stream *);
 void history_log_close(struct stream *);
 

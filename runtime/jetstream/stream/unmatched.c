@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-void unmatched_note(struct unmatched_jobs *u, slice subject)
+void unmatched_remember_subject(struct unmatched_jobs *u, slice subject)
 {
     if (u->count == UNMATCHED_SUBJECTS || subject.len > UNMATCHED_SUBJECT_MAX)
         return;
@@ -42,7 +42,7 @@ void unmatched_check_oldest(struct stream *s)
     u->checked_seq = st.first;
     u->checked_filters = filters;
     if (!registry_has_interest(m, subject))
-        unmatched_note(u, subject);
+        unmatched_remember_subject(u, subject);
 }
 
 /* Forgets the subjects that have a consumer or no jobs by now, and fills in the jobs of the others. */

@@ -24,7 +24,7 @@ struct unmatched_jobs {
 struct stream;
 
 /* Remembers the subject of a job without a consumer, if there is room. */
-void unmatched_note(struct unmatched_jobs *, slice subject);
+void unmatched_remember_subject(struct unmatched_jobs *, slice subject);
 /* Checks the oldest job. Call it again after the store's read if that sets `is_reading`. */
 void unmatched_check_oldest(struct stream *);
 void unmatched_free(struct unmatched_jobs *);

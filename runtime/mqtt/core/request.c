@@ -327,7 +327,7 @@ static bool is_from_other_store(const struct mqtt_pending_request *call, const s
     if (a->host->alone)
         return false;
     if (!is_kind(call, "SP") && !is_kind(call, "MS") &&
-        !is_kind(call, "MM")) /* The writes of held_ack.h go to this server's domain. */
+        !is_kind(call, "MM")) /* The writes of held_ack.h ("MM") go to this server's domain. */
         return k->over_leaf && (is_kind(call, "MH") || is_kind(call, "MC")) &&
                (!slice_starts(ack, SLICE_LIT("{\"stream\"")) ||
                 !slice_eq(domain_of(ack), client_settings(a->host->clients)->info.domain));

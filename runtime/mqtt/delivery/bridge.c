@@ -120,7 +120,7 @@ slice mqtt_bridge_unwrap(slice subject, enum mqtt_bridge_way way, char out[MQTT_
 }
 
 /* The last token of a follower's reply subject is the target that it follows, which may be an alias. */
-slice mqtt_followed_domain(slice subject, slice reply)
+slice mqtt_queue_request_domain(slice subject, slice reply)
 {
     const slice address = SLICE_LIT("$MQTT.queues.");
     if (!slice_starts(subject, address) || !slice_starts(reply, SLICE_LIT("$MQTT.sub.")))

@@ -65,6 +65,6 @@ slice mqtt_bridge_unwrap(slice subject, enum mqtt_bridge_way, char out[MQTT_BRID
 
 /* Returns the hash of the domain that the message is for, if it is a request of another domain's follower.
  * Otherwise returns an empty slice. */
-slice mqtt_followed_domain(slice subject, slice reply);
+slice mqtt_queue_request_domain(slice subject, slice reply);
 
 #endif

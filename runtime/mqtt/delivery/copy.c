@@ -36,15 +36,15 @@ bool mqtt_copy_crosses_stream(struct delivery *d, const struct account *importer
             (im->same ? slice_eq(subject, local) : matches_stored(im->local, local)))
             return true;
     }
-    return mqtt_is_followed(d, by->exporter, importer);
+    return mqtt_forwards_to_account(d, by->exporter, importer);
 }
 
 /* While the responder's stream has no leader, it has no marker but keeps its forwarding queue. */
 static bool response_has_copy(struct delivery *d, const struct crossing *way, const struct message *m)
 {
     struct account *responder = way->from != NULL ? way->from->account : NULL;
-    if (responder != NULL && import_sealed_token(way->before).len > 0 &&
-        (mqtt_is_followed(d, responder, way->to) || !mqtt_store_has_leader(d, responder)))
+    if (responder != NULL && import_encrypted_reply_token(way->before).len > 0 &&
+        (mqtt_forwards_to_account(d, responder, way->to) || !mqtt_store_has_leader(d, responder)))
         return true;
     return mqtt_relay_live(d, way->to, m, SLICE_EMPTY, false);
 }
@@ -55,7 +55,7 @@ bool mqtt_copy_crosses_service(struct delivery *d, const struct crossing *way, s
     if (way->import == NULL)
         return response_has_copy(d, way, m);
     const struct share *importer = way->import->importer;
-    if (mqtt_is_followed(d, importer->account, way->to))
+    if (mqtt_forwards_to_account(d, importer->account, way->to))
         return true;
     for (size_t i = 0; i < importer->service_count; i++) {
         const struct service_import *im = &importer->services[i];

@@ -8,10 +8,10 @@
 
 #include <midge/headers.h>
 
-/* The reply subject of a write ends with ".MS.", the 33 letters of its order, and a last token. */
+/* A write's reply subject ends with ".MS.", a struct queue_order in 33 letters, and a last token. */
 enum { ORDER_FROM_END = 33 + 23, STORE_AT = 24, STORE_LETTERS = 8 };
 
-/* Returns the letters of the order, or an empty slice if the reply subject has none. */
+/* Returns the encoded struct queue_order in a reply subject, or an empty slice. */
 static slice order_of(slice reply)
 {
     const slice before = SLICE_LIT(".MS.");
@@ -25,8 +25,8 @@ slice mqtt_write_id(slice reply)
     return slice_first(order_of(reply), STORE_AT);
 }
 
-slice mqtt_marker(enum mqtt_target kind, const char hash[MQTT_NAME_HASH], slice reply,
-                  char out[MQTT_MARKER_MAX])
+slice mqtt_marker_subject(enum mqtt_target kind, const char hash[MQTT_NAME_HASH], slice reply,
+                          char out[MQTT_MARKER_MAX])
 {
     const slice order = order_of(reply);
     struct codec_out subject = codec_out_on(out, MQTT_MARKER_MAX);
@@ -43,7 +43,7 @@ bool mqtt_has_marker(struct delivery *d, struct account *a, enum mqtt_target kin
                      const char hash[MQTT_NAME_HASH], slice reply)
 {
     char room[MQTT_MARKER_MAX];
-    const slice marker = mqtt_marker(kind, hash, reply, room);
+    const slice marker = mqtt_marker_subject(kind, hash, reply, room);
     bool found = false;
     const struct sublist_result *r = delivery_match_inside(d, a, marker);
     for (uint32_t i = 0; !found && i < r->plain_count; i++) {
@@ -53,7 +53,7 @@ bool mqtt_has_marker(struct delivery *d, struct account *a, enum mqtt_target kin
     return found;
 }
 
-bool mqtt_is_followed(struct delivery *d, struct account *from, const struct account *to)
+bool mqtt_forwards_to_account(struct delivery *d, struct account *from, const struct account *to)
 {
     char hash[MQTT_NAME_HASH];
     hash_name8(to->name, hash);
@@ -62,14 +62,14 @@ bool mqtt_is_followed(struct delivery *d, struct account *from, const struct acc
 
 void mqtt_site_hash(slice site, char out[MQTT_NAME_HASH])
 {
-    char name[1 + MQTT_NAME_HASH] = {' '}; /* No domain has a space. */
+    char name[1 + MQTT_NAME_HASH] = {' '}; /* The space keeps it apart from any domain. */
     hash_name8(site, name + 1);
     hash_name8(slice_make(name, sizeof name), out);
 }
 
 /* ---- further copies ---- */
 
-static bool is_kept(slice name, unsigned keeps)
+static bool is_header_kept(slice name, unsigned keeps)
 {
     static const char *const replaced[] = {"Nmqtt-Pub", "Nmqtt-Synced", "Nmqtt-From", "Nmqtt-Via",
                                            MQTT_IMPORTED};
@@ -92,7 +92,7 @@ void mqtt_put_copy_lines(slice hdr, unsigned keeps, struct byte_buf *out)
     for (const uint8_t *end; hdr.len > 0 && (end = memchr(hdr.ptr, '\n', hdr.len)) != NULL;) {
         const slice line = slice_first(hdr, (size_t)(end - hdr.ptr) + 1);
         const uint8_t *colon = memchr(line.ptr, ':', line.len);
-        if (colon != NULL && is_kept(slice_first(line, (size_t)(colon - line.ptr)), keeps))
+        if (colon != NULL && is_header_kept(slice_first(line, (size_t)(colon - line.ptr)), keeps))
             buf_slice(out, line);
         hdr = slice_from(hdr, line.len);
     }
@@ -113,7 +113,7 @@ static bool has_listener(struct delivery *d, struct account *a, unsigned counts)
     return found;
 }
 
-bool mqtt_store_listens(struct delivery *d, struct account *a)
+bool mqtt_store_has_leader_or_relay(struct delivery *d, struct account *a)
 {
     return has_listener(d, a, COUNTS_RELAY | COUNTS_PEERS);
 }
@@ -128,7 +128,7 @@ bool mqtt_store_leads_here(struct delivery *d, struct account *a)
     return has_listener(d, a, 0);
 }
 
-static bool publish_copy(struct delivery *d, struct account *a, struct message copy)
+static bool publish_relay_copy(struct delivery *d, struct account *a, struct message copy)
 {
     struct message_sizes sizes;
     message_sizes(&copy, &sizes);
@@ -141,7 +141,7 @@ static bool relay(struct delivery *d, struct account *a, const struct message *m
     SCOPED_BUF hdr = {0};
     if (m->shown.len > 0 || m->subject.ptr[0] == '$' || (d->trace != NULL && d->trace->start.only))
         return false;
-    const bool is_direct = !mqtt_relay_exists(d, a) && mqtt_store_listens(d, a);
+    const bool is_direct = !mqtt_relay_exists(d, a) && mqtt_store_has_leader_or_relay(d, a);
     SCOPED_OUT subject = MUST_JOIN(SLICE_LIT("$MQTT.msgs."), m->subject);
     mqtt_put_copy_lines(m->hdr, 0, &hdr);
     if (m->reply.len > 0 && !mqtt_copy_is_confirmed(m->reply)) {
@@ -157,7 +157,7 @@ static bool relay(struct delivery *d, struct account *a, const struct message *m
         return false;
     bool is_taken = mqtt_relay_write(d, a, &copy, held);
     if (!is_taken && (is_direct || tries_once) && (held == NULL || !held->is_refused))
-        is_taken = publish_copy(d, a, copy) && is_direct;
+        is_taken = publish_relay_copy(d, a, copy) && is_direct;
     return is_taken;
 }
 

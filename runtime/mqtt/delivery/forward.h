@@ -63,7 +63,7 @@ bool mqtt_relay_stored(struct delivery *d, struct account *a, const struct messa
                        struct mqtt_held_ack *held);
 
 /* Returns whether $MQTT_msgs has a leader on this side of the leaf links, or this server a relay to it. */
-bool mqtt_store_listens(struct delivery *d, struct account *a);
+bool mqtt_store_has_leader_or_relay(struct delivery *d, struct account *a);
 /* Returns whether $MQTT_msgs has a leader on this side of the leaf links. */
 bool mqtt_store_has_leader(struct delivery *d, struct account *a);
 /* Returns whether this server leads the account's $MQTT_msgs. */
@@ -73,11 +73,12 @@ bool mqtt_store_leads_here(struct delivery *d, struct account *a);
  * Returns an empty slice if the subject has no such part. */
 slice mqtt_write_id(slice reply);
 /* Writes and returns the subject of a marker subscription. `reply` is a write's reply subject, or empty. */
-slice mqtt_marker(enum mqtt_target, const char hash[MQTT_NAME_HASH], slice reply, char out[MQTT_MARKER_MAX]);
+slice mqtt_marker_subject(enum mqtt_target, const char hash[MQTT_NAME_HASH], slice reply,
+                          char out[MQTT_MARKER_MAX]);
 /* Returns whether the account has a subscription on the mqtt_marker_subject of these arguments. */
 bool mqtt_has_marker(struct delivery *d, struct account *a, enum mqtt_target, const char hash[MQTT_NAME_HASH],
                      slice reply);
 /* Returns whether the $MQTT_msgs of the account `to` reads a forwarding queue of the account `from`. */
-bool mqtt_is_followed(struct delivery *d, struct account *from, const struct account *to);
+bool mqtt_forwards_to_account(struct delivery *d, struct account *from, const struct account *to);
 
 #endif

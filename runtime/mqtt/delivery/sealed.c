@@ -58,7 +58,8 @@ static void put_token(struct env *env, const struct sealed_reply *r, const uint8
     buf_free(&b);
 }
 
-/* The checks are those of an MQTT publisher's server, which a NATS client's header has not passed. */
+/* Returns whether the Response Topic is allowed as a reply subject. An MQTT publisher's server checks that
+ * too, but a NATS client may have written the header. */
 static bool may_be_reply(struct delivery *d, const struct stored_request *q)
 {
     const slice topic = q->reply.topic;
@@ -97,7 +98,7 @@ void import_reply_for_stored(struct delivery *d, const struct stored_request *q,
     put_token(d->host->env, &q->reply, q->key, out);
 }
 
-slice import_sealed_token(slice subject)
+slice import_encrypted_reply_token(slice subject)
 {
     const bool is_sealed = subject.len > TOKEN_AT + SEALED_ID && slice_starts(subject, SLICE_LIT("_R_.")) &&
                            subject.ptr[REPLY_LEN] == '.' && subject.ptr[TOKEN_AT - 1] == '.';
@@ -110,8 +111,8 @@ static int64_t take_ms(struct byte_reader *r)
     return ms < INT64_MAX / NS_PER_MS ? (int64_t)ms * NS_PER_MS : INT64_MAX;
 }
 
-bool import_open_sealed(slice token, const uint8_t key[SEALED_KEY], struct byte_buf *room,
-                        struct sealed_reply *out)
+bool import_decrypt_reply(slice token, const uint8_t key[SEALED_KEY], struct byte_buf *room,
+                          struct sealed_reply *out)
 {
     uint8_t *b = buf_room(room, token.len);
     size_t len;
@@ -132,16 +133,16 @@ bool import_open_sealed(slice token, const uint8_t key[SEALED_KEY], struct byte_
     return !r.bad;
 }
 
-bool import_sealed_is_granted(const struct sealed_reply *r, const struct account *responder,
-                              const struct account *requestor)
+bool import_of_reply_exists(const struct sealed_reply *r, const struct account *responder,
+                            const struct account *requestor)
 {
     struct answer a = {.grant = grant_of(r, responder, requestor), .granted_in = UINT64_MAX};
     return answer_is_granted(&a);
 }
 
-/* No filter of a session matches the topic of a singleton's note, and no queue copies it. */
-void import_note_unstored(struct delivery *d, struct account *responder, const struct answer *a,
-                          slice subject, bool is_last)
+/* No session's filter matches the topic of a single response's note, and no forwarding queue copies it. */
+void import_report_live_response(struct delivery *d, struct account *responder, const struct answer *a,
+                                 slice subject, bool is_last)
 {
     const bool is_singleton = a->response == SHARE_SINGLETON;
     char hdr[sizeof MQTT_SYNCED_HEAD + sizeof SEALED_ID_PREFIX + SEALED_ID + 48], span[24] = "";
@@ -149,7 +150,7 @@ void import_note_unstored(struct delivery *d, struct account *responder, const s
     if (!is_singleton)
         snprintf(span, sizeof span, "-%" PRId64, is_last ? 0 : env_wall_ns(d->host->env) / SEALED_NOTE_SPAN);
     snprintf(hdr, sizeof hdr, MQTT_SYNCED_HEAD "Nats-Msg-Id:" SEALED_ID_PREFIX "%.*s%s\r\n\r\n", SEALED_ID,
-             (const char *)import_sealed_token(subject).ptr, span);
+             (const char *)import_encrypted_reply_token(subject).ptr, span);
     SCOPED_OUT to =
         MUST_JOIN(SLICE_LIT("$MQTT.msgs.$"), is_singleton ? SLICE_LIT("MQTT.responded") : subject);
     struct message note = {.subject = codec_out_slice(&to),

@@ -56,17 +56,17 @@ void import_reply_for_stored(struct delivery *d, const struct stored_request *, 
 
 /* Returns the last token of a sealed reply subject, and otherwise an empty slice. The token's first SEALED_ID
  * characters identify the request. */
-slice import_sealed_token(slice subject);
+slice import_encrypted_reply_token(slice subject);
 /* Returns false unless the token was sealed with this key. The slices of `out` lie in `room`, which the
  * caller frees, and which has `failed` set after an allocation failure. */
-bool import_open_sealed(slice token, const uint8_t key[SEALED_KEY], struct byte_buf *room,
-                        struct sealed_reply *out);
+bool import_decrypt_reply(slice token, const uint8_t key[SEALED_KEY], struct byte_buf *room,
+                          struct sealed_reply *out);
 /* Returns whether the service import that the sealed reply subject came through still exists. */
-bool import_sealed_is_granted(const struct sealed_reply *, const struct account *responder,
-                              const struct account *requestor);
+bool import_of_reply_exists(const struct sealed_reply *, const struct account *responder,
+                            const struct account *requestor);
 
 /* Implements the hook `note_response`. */
-void import_note_unstored(struct delivery *d, struct account *responder, const struct answer *, slice subject,
-                          bool is_last);
+void import_report_live_response(struct delivery *d, struct account *responder, const struct answer *,
+                                 slice subject, bool is_last);
 
 #endif

@@ -52,10 +52,10 @@ uint8_t mqtt_stored_qos(slice hdr)
 
 struct mqtt_stamp mqtt_stamp_of(slice hdr)
 {
-    return mqtt_stamp_named(hdr, MQTT_STAMP);
+    return mqtt_stamp_from_header(hdr, MQTT_STAMP);
 }
 
-struct mqtt_stamp mqtt_stamp_named(slice hdr, const char *name)
+struct mqtt_stamp mqtt_stamp_from_header(slice hdr, const char *name)
 {
     enum { DOMAIN_HASH = 8 };
     const struct mqtt_stamp none = {.time = 0};

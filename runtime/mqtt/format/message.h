@@ -54,7 +54,7 @@ struct mqtt_stamp mqtt_stamp_of(slice hdr);
 #define MQTT_WILL_STAMP   "Nmqtt-RWill"
 /* The stamp of the last value on the topic that another domain has published, if the writer knew of one. */
 #define MQTT_RIVAL_STAMP "Nmqtt-RAfter"
-struct mqtt_stamp mqtt_stamp_named(slice hdr, const char *name);
+struct mqtt_stamp mqtt_stamp_from_header(slice hdr, const char *name);
 
 /* Returns whether the first stamp is the later one. The domain decides between equal times. */
 bool mqtt_stamp_is_later(struct mqtt_stamp a, struct mqtt_stamp b);

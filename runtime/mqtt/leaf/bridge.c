@@ -66,7 +66,7 @@ static enum delivery_verdict send_to_hub(struct delivery_service *s, struct deli
     struct message out = *m;
     out.subject = mqtt_bridge_unwrap(m->subject, MQTT_BRIDGE_OUT, room);
     out.mapped_reply = SLICE_EMPTY;
-    const slice followed = mqtt_followed_domain(out.subject, out.reply);
+    const slice followed = mqtt_queue_request_domain(out.subject, out.reply);
     if (!is_from_own_server(from) || from->imported ||
         (followed.len == 0 && !slice_starts(out.subject, SLICE_LIT(LEAF_MQTT_DELIVERY))))
         return DELIVERY_NO;
@@ -92,7 +92,7 @@ bool leaf_bridge_take(struct leaf *f, struct delivery *d, const struct message *
     if (!slice_starts(m->subject, SLICE_LIT("$MQTT.")))
         return false;
     if (f->mqtt.bridge.state == LEAF_BRIDGE_NONE) /* The leader could not tell which hub has sent it. */
-        return f->mqtt.has_alias && mqtt_followed_domain(m->subject, m->reply).len > 0;
+        return f->mqtt.has_alias && mqtt_queue_request_domain(m->subject, m->reply).len > 0;
     struct message in = *m;
     in.mapped_reply = SLICE_EMPTY;
     if (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) &&
@@ -102,7 +102,7 @@ bool leaf_bridge_take(struct leaf *f, struct delivery *d, const struct message *
         if (f->mqtt.bridge.state != LEAF_BRIDGE_USED)
             advertise_requests(f);
     } else if (f->mqtt.bridge.state == LEAF_BRIDGE_USED &&
-               slice_eq(mqtt_followed_domain(m->subject, m->reply),
+               slice_eq(mqtt_queue_request_domain(m->subject, m->reply),
                         slice_make(f->mqtt.bridge.own, MQTT_NAME_HASH))) {
         in.reply = mqtt_bridge_wrap(m->reply, MQTT_BRIDGE_OUT, f->mqtt.bridge.name, room);
     } else {

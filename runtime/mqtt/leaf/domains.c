@@ -17,7 +17,7 @@
 #define SITE_KEY    ",\"midge_mqtt_site\":\""
 #define STORE_KEY   ",\"midge_mqtt_store\":\""
 #define EXTENDS_KEY ",\"midge_mqtt_extends\":\""
-/* One of MQTT's requests to JetStream, without "$JS." and a domain. */
+/* MQTT's request for the info of $MQTT_sess, without "$JS." and a domain. */
 #define SESSIONS_INFO "API.STREAM.INFO.$MQTT_sess"
 
 /* The subjects of an edge server's streams, and of the PubAcks that show a takeover. */
@@ -43,8 +43,8 @@ static bool is_imported(const struct leaf *f, slice subject)
 
 /* ---- sites ---- */
 
-/* Such an account uses the streams of another server. */
-static bool maps_api(const struct account *a)
+/* Returns whether the account maps MQTT's JetStream requests, and so uses the streams of another server. */
+static bool maps_jetstream_api(const struct account *a)
 {
     const struct share *share = account_share(a);
     return share != NULL && share->mappings != NULL &&
@@ -59,10 +59,10 @@ static bool uses_own_streams(const struct leaf *f)
             return false;
     }
     return (o->mqtt_domain.len == 0 || slice_eq(o->mqtt_domain, o->info.domain)) &&
-           !maps_api(f->principal.account);
+           !maps_jetstream_api(f->principal.account);
 }
 
-static bool is_site(const struct leaf *f)
+static bool is_mqtt_site(const struct leaf *f)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
     return (o->mqtt_site ||
@@ -73,7 +73,7 @@ static bool is_site(const struct leaf *f)
 /* A single server announces its own name as that of its cluster. */
 bool leaf_mqtt_has_cluster_site(const struct leaf *f)
 {
-    return (leaf_nodes_of(f)->options.mqtt_cluster_site && is_site(f)) ||
+    return (leaf_nodes_of(f)->options.mqtt_cluster_site && is_mqtt_site(f)) ||
            (f->link.dial == NULL && f->mqtt.site != 0 && f->cluster[0] != '\0' &&
             strcmp(f->cluster, f->name) != 0);
 }
@@ -81,7 +81,7 @@ bool leaf_mqtt_has_cluster_site(const struct leaf *f)
 void leaf_mqtt_get_own_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
-    if (is_site(f))
+    if (is_mqtt_site(f))
         mqtt_site_hash(o->mqtt_site ? o->info.server_name : o->cluster, hash);
     else
         hash_name8(o->info.domain, hash);
@@ -91,7 +91,7 @@ void leaf_mqtt_get_own_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
 static slice mapped_domain_of(const struct account *a, struct codec_out *out)
 {
     slice token, domain;
-    if (!maps_api(a) ||
+    if (!maps_jetstream_api(a) ||
         account_mappings_apply(account_share(a)->mappings, SLICE_LIT("$JS." SESSIONS_INFO), 0, out) !=
             MAPPING_DONE ||
         !codec_out_ok(out))
@@ -103,8 +103,8 @@ static slice mapped_domain_of(const struct account *a, struct codec_out *out)
                : SLICE_EMPTY;
 }
 
-/* Returns whether another server has the sessions of this one's MQTT clients, and then writes the hash of its
- * domain. An empty default_js_domain stands for a hub without a domain. */
+/* Returns whether another server has the sessions of this server's MQTT clients, and then writes the hash of
+ * its domain. An empty default_js_domain stands for a hub without a domain. */
 static bool get_remote_store(const struct leaf *f, char hash[MQTT_NAME_HASH])
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
@@ -132,7 +132,7 @@ static void put_hash(struct codec_out *out, const char *key, const char hash[MQT
     codec_out_put(out, SLICE_LIT("\"}\r\n"));
 }
 
-/* Returns the hash after this key, or 0. */
+/* Returns the hash that follows the key in the JSON text, or 0. */
 static uint64_t take_hash(slice json, const char *key)
 {
     const uint8_t *at = memmem(json.ptr, json.len, key, strlen(key));
@@ -146,7 +146,7 @@ static uint64_t take_hash(slice json, const char *key)
 void leaf_mqtt_put_site(const struct leaf *f, struct codec_out *out)
 {
     char hash[MQTT_NAME_HASH];
-    if (is_site(f)) {
+    if (is_mqtt_site(f)) {
         leaf_mqtt_get_own_hash(f, hash);
         put_hash(out, SITE_KEY, hash);
     } else if (f->link.dial != NULL && f->link.peer.spoke && get_remote_store(f, hash)) {
@@ -171,7 +171,7 @@ void leaf_mqtt_take_site(struct leaf *f, slice json)
 
 static bool has_site(const struct leaf *f)
 {
-    return f->mqtt.site != 0 || is_site(f);
+    return f->mqtt.site != 0 || is_mqtt_site(f);
 }
 
 static bool shares_domain(const struct leaf *f)
@@ -180,7 +180,7 @@ static bool shares_domain(const struct leaf *f)
 }
 
 /* Returns whether the message is a session record, a session's request to its queue, a staged message or a
- * PubAck of a store without a domain. Another such store would take it for its own. */
+ * PubAck of a store without a domain. Another such JetStream would mistake the message for its own. */
 static bool is_state_without_domain(const struct message *m)
 {
     char none[MQTT_NAME_HASH];
@@ -215,7 +215,7 @@ static slice alias_of(const struct leaf *f, slice domain)
     return needs_one && strcmp(name, f->server_id) != 0 ? slice_str(name) : SLICE_EMPTY;
 }
 
-/* Other leaf nodes without a domain would share one queue. */
+/* Leaf nodes without a domain get a forwarding queue only as sites, or they would share one. */
 void leaf_mqtt_set_domain(struct leaf *f, slice domain)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
@@ -229,8 +229,8 @@ void leaf_mqtt_set_domain(struct leaf *f, slice domain)
     else
         hash_name8(domain, hash);
     const uint64_t peer = f->mqtt.site != 0 ? f->mqtt.site : get_u64((const uint8_t *)hash);
-    const bool dialler_has_name =
-        f->link.dial != NULL ? is_site(f) || o->info.domain.len > 0 : f->mqtt.site != 0 || domain.len > 0;
+    const bool dialler_has_name = f->link.dial != NULL ? is_mqtt_site(f) || o->info.domain.len > 0
+                                                       : f->mqtt.site != 0 || domain.len > 0;
     f->mqtt.neighbour = dialler_has_name && peer != get_u64((const uint8_t *)own) ? peer : 0;
     f->mqtt.has_alias = f->mqtt.neighbour != 0 && alias.len > 0;
 }
@@ -249,7 +249,7 @@ bool leaf_mqtt_get_address(const struct leaf *f, char hash[MQTT_NAME_HASH])
     return true;
 }
 
-static slice greeting_subject(const char hash[MQTT_NAME_HASH], char out[MQTT_MARKER_MAX])
+static slice domain_hello_subject(const char hash[MQTT_NAME_HASH], char out[MQTT_MARKER_MAX])
 {
     snprintf(out, MQTT_MARKER_MAX, MQTT_DOMAINS "%.8s", hash);
     return slice_str(out);
@@ -262,13 +262,13 @@ static bool is_own_domain(const struct leaf *f, slice hash)
     return slice_eq(hash, slice_make(own, sizeof own));
 }
 
-/* A Go server or an earlier release may have replaced the peer, whose queue then stays. A stream that
- * can follow subscribes to the greetings while it has a leader. */
-static bool peer_can_follow(struct leaf *f, struct delivery *d)
+/* Returns whether the peer can read a forwarding queue. A Go server or an earlier release may have replaced
+ * the peer for which the queue was made. Such a stream subscribes to MQTT_DOMAINS while it has a leader. */
+static bool peer_can_read_queue(struct leaf *f, struct delivery *d)
 {
     char hash[MQTT_NAME_HASH], room[MQTT_MARKER_MAX];
     leaf_mqtt_get_address(f, hash);
-    const slice subject = greeting_subject(hash, room);
+    const slice subject = domain_hello_subject(hash, room);
     if (!f->mqtt.peer_follows) {
         const struct sublist_result *r = delivery_match_inside(d, f->principal.account, subject);
         for (uint32_t i = 0; i < r->plain_count; i++) {
@@ -276,17 +276,18 @@ static bool peer_can_follow(struct leaf *f, struct delivery *d)
                 f->mqtt.peer_follows = true;
         }
     }
-    return f->mqtt.peer_follows && !leaf_bars_mqtt_queues(f, d);
+    return f->mqtt.peer_follows && !leaf_denies_mqtt_queues(f, d);
 }
 
 static bool is_forwarded(struct leaf *f, struct delivery *d, slice reply)
 {
     char hash[MQTT_NAME_HASH];
     return leaf_mqtt_get_neighbour(f, hash) &&
-           mqtt_has_marker(d, f->principal.account, MQTT_TARGET_DOMAIN, hash, reply) && peer_can_follow(f, d);
+           mqtt_has_marker(d, f->principal.account, MQTT_TARGET_DOMAIN, hash, reply) &&
+           peer_can_read_queue(f, d);
 }
 
-/* Returns whether $MQTT_msgs has a leader on this side, or may have one beyond an extension. */
+/* Returns whether $MQTT_msgs has a leader on this side, or may have one in the hub that it extends. */
 static bool reaches_own_store(const struct leaf *f, struct delivery *d)
 {
     bool found = false;
@@ -301,33 +302,35 @@ static bool reaches_own_store(const struct leaf *f, struct delivery *d)
     return found;
 }
 
-/* The markers vanish with the extension's connection. A publisher repeats its write until the store is back,
- * and the queue would then bring the peer a second copy. */
-static bool awaits_own_store(struct leaf *f, struct delivery *d, const struct origin *from, slice reply)
+/* Returns whether a write must not go to the peer because this side's $MQTT_msgs is unreachable. The marker
+ * subscriptions vanish with the connection to the extended hub. The publisher retries until the stream is
+ * back, and the queue would then bring the peer a second copy. */
+static bool local_mqtt_store_is_away(struct leaf *f, struct delivery *d, const struct origin *from,
+                                     slice reply)
 {
     return f->mqtt.bridge.state != LEAF_BRIDGE_NONE && from->from <= FROM_INTERNAL &&
            mqtt_write_id(reply).len > 0 && leaf_may_extend(leaf_nodes_of(f)) && uses_own_streams(f) &&
            !reaches_own_store(f, d);
 }
 
-/* A hello goes one domain far. */
-static bool stops_hello(struct leaf *f, struct delivery *d, slice from_domain)
+/* Returns whether to drop a leader's announcement (MQTT_HELLO), which is only for neighbouring domains. */
+static bool drops_hello(struct leaf *f, struct delivery *d, slice from_domain)
 {
     char hash[MQTT_NAME_HASH];
     return !is_own_domain(f, from_domain) ||
-           (leaf_mqtt_get_neighbour(f, hash) ? !peer_can_follow(f, d)
+           (leaf_mqtt_get_neighbour(f, hash) ? !peer_can_read_queue(f, d)
                                              : !leaf_shares_jetstream(d, &f->link.peer));
 }
 
-/* Several stores may have the address of the empty domain, so a follower's request goes only to the neighbour
- * that it names. The leader of a cluster gives the name of its site only in those that take a bridge. */
-static bool stops_follower(struct leaf *f, struct delivery *d, const struct origin *from, slice domain)
+/* Several streams may have the empty domain, so a request to a forwarding queue goes only to the neighbour
+ * that it names. A cluster's leader names its site only in requests that take a bridge. */
+static bool drops_queue_request(struct leaf *f, struct delivery *d, const struct origin *from, slice domain)
 {
     char hash[MQTT_NAME_HASH];
     if (!leaf_mqtt_get_address(f, hash))
         return !leaf_shares_jetstream(d, &f->link.peer);
     const bool needs_bridge =
-        f->mqtt.has_alias || (is_site(f) && leaf_nodes_of(f)->options.mqtt_cluster_site);
+        f->mqtt.has_alias || (is_mqtt_site(f) && leaf_nodes_of(f)->options.mqtt_cluster_site);
     return !slice_eq(domain, slice_make(hash, sizeof hash)) ||
            (needs_bridge && from->self != &f->mqtt.bridge.service);
 }
@@ -339,7 +342,7 @@ static bool take_hello(struct leaf *f, struct delivery *d, const struct message 
     if (!leaf_mqtt_get_neighbour(f, hash) || !slice_eq(m->data, slice_make(hash, sizeof hash)))
         return !shares_domain(f);
     leaf_mqtt_get_own_hash(f, hash);
-    struct message greeting = {.subject = greeting_subject(hash, room), .data = m->data};
+    struct message greeting = {.subject = domain_hello_subject(hash, room), .data = m->data};
     message_sizes(&greeting, &sizes);
     delivery_publish_inside(d, &(struct origin){.from = FROM_INTERNAL}, f->principal.account, &greeting);
     return true;
@@ -347,8 +350,8 @@ static bool take_hello(struct leaf *f, struct delivery *d, const struct message 
 
 /* ---- interest ---- */
 
-/* Returns whether interest in the subject crosses only an extension (fabric/leaf/leaf_extension.c). The
- * markers of accounts cross every connection within a domain. */
+/* Returns whether interest in the subject may only cross within one JetStream (fabric/leaf/leaf_extension.c).
+ * The marker subscriptions for accounts cross every connection within a domain. */
 static bool needs_extension(slice subject)
 {
     return slice_starts(subject, SLICE_LIT(MQTT_BRIDGES)) ||
@@ -438,14 +441,14 @@ bool leaf_mqtt_stops(struct leaf *f, struct delivery *d, const struct origin *fr
 {
     char node[8];
     if (slice_eq_str(m->subject, MQTT_HELLO))
-        return stops_hello(f, d, m->data);
-    if (mqtt_followed_domain(m->subject, m->reply).len > 0)
-        return stops_follower(f, d, from, mqtt_followed_domain(m->subject, m->reply));
-    /* A queue still delivers to its last follower, which gets the direct copy too. */
-    if (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) && leaf_bars_mqtt_queues(f, d))
+        return drops_hello(f, d, m->data);
+    if (mqtt_queue_request_domain(m->subject, m->reply).len > 0)
+        return drops_queue_request(f, d, from, mqtt_queue_request_domain(m->subject, m->reply));
+    /* A forwarding queue keeps delivering to its last reader, which now gets direct copies too. */
+    if (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) && leaf_denies_mqtt_queues(f, d))
         return true;
     if (mqtt_stored_topic(m->subject).len > 0)
-        return is_forwarded(f, d, m->reply) || awaits_own_store(f, d, from, m->reply) ||
+        return is_forwarded(f, d, m->reply) || local_mqtt_store_is_away(f, d, from, m->reply) ||
                (slice_starts(m->hdr, SLICE_LIT(MQTT_SYNCED_HEAD)) && !shares_domain(f));
     if (is_state_without_domain(m) && has_site(f) && !leaf_shares_jetstream(d, &f->link.peer))
         return true;

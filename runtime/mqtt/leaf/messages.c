@@ -52,7 +52,7 @@ static bool reads_peer_queue(const struct leaf *f, struct delivery *d)
 static bool peer_stores_here(const struct leaf *f, struct delivery *d)
 {
     return (f->mqtt.is_guest && leaf_nodes_of(f)->options.info.domain.len > 0) ||
-           ((f->mqtt.is_guest || f->is_extension) && mqtt_store_listens(d, f->principal.account));
+           ((f->mqtt.is_guest || f->is_extension) && mqtt_store_has_leader_or_relay(d, f->principal.account));
 }
 
 /* Provides a stored copy for the peer's live message, which a mapping has taken to another subject than its
@@ -166,7 +166,7 @@ void leaf_mqtt_publish(struct leaf *f, struct delivery *d, struct origin *from, 
                        bool lacks_copy)
 {
     struct mqtt_held_ack held;
-    if (lacks_copy && (leaf_refers_targets(from) || !copy_mapped(f, d, from, m)))
+    if (lacks_copy && (leaf_has_referred_targets(from) || !copy_mapped(f, d, from, m)))
         from->mqtt_copy = MQTT_COPY_NONE;
     if (copy_stored(f, d, sent, m, &held))
         leaf_publish(f, d, from, sent, m);
@@ -259,7 +259,7 @@ bool leaf_mqtt_admit(struct leaf *f, struct delivery *d, struct origin *from, st
                      struct placeholder *room)
 {
     struct message unwrapped;
-    if (leaf_takes_message(f, m) && leaf_may_send(f, unwrap(m, &unwrapped)))
+    if (leaf_message_fits(f, m) && leaf_may_send(f, unwrap(m, &unwrapped)))
         return !leaf_mqtt_take(f, d, from, m);
     if (!is_delivery(m) || f->link.conn.closing)
         return false;

@@ -438,8 +438,8 @@ static struct mqtt_want *mark(struct hosted_forwarder *f, enum mqtt_target kind,
 {
     char room[MQTT_MARKER_MAX];
     struct hosted_stream *h = f->stream;
-    struct mqtt_want *w =
-        mqtt_want(&f->markers, h->account, &h->shard->loop->reader, mqtt_marker(kind, hash, reply, room));
+    struct mqtt_want *w = mqtt_want(&f->markers, h->account, &h->shard->loop->reader,
+                                    mqtt_marker_subject(kind, hash, reply, room));
     if (w != NULL)
         w->used_at = f->markers_at;
     f->markers_are_due |= w == NULL;
@@ -576,7 +576,7 @@ static enum queues_verdict store_stamped_copy(struct hosted_forwarder *f, const 
     const struct message *stamped =
         s->account != NULL
             ? stamp_on_import(share, &copy, account_share(s->account), original->subject, &room)
-            : stamp_removed(&copy, &room);
+            : stamp_strip(&copy, &room);
     m.hdr = stamped != NULL ? stamped->hdr : SLICE_EMPTY;
     const enum queues_verdict v = stamped != NULL ? store_copy(f, s, original, way, m, now) : QUEUES_NO_ROOM;
     stamp_release(&room);
@@ -789,7 +789,7 @@ int64_t hosted_forward_turn(struct hosted_forwarder *f, bool wants_have_changed,
     char room[MQTT_MARKER_MAX];
     if (f->presence.count == 0 && h->shard->node->options.clustering.on)
         (void)mqtt_want(&f->presence, h->account, &h->shard->loop->reader,
-                        mqtt_marker(MQTT_TARGET_REPLICA, MQTT_NO_HASH, SLICE_EMPTY, room));
+                        mqtt_marker_subject(MQTT_TARGET_REPLICA, MQTT_NO_HASH, SLICE_EMPTY, room));
     if (term != f->term && f->term != 0)
         end_term(f);
     if (term == 0 && !hosted_stream_leads(h) && f->markers.count > 0)

@@ -142,7 +142,7 @@ static bool is_granted(const struct hosted_stream *h, const struct forward_messa
     slice unused;
     return (reply->response == SHARE_SINGLETON &&
             !codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nmqtt-Reply"), &unused)) ||
-           import_sealed_is_granted(reply, m->from, h->account);
+           import_of_reply_exists(reply, m->from, h->account);
 }
 
 /* A reply token that cannot be decrypted belongs to another domain's stream, or is forged. */
@@ -152,14 +152,14 @@ enum forward_response forward_responses_take(struct forward_responses *r, struct
 {
     const slice topic = mqtt_stored_topic(m->subject);
     const bool is_note = slice_starts(topic, SLICE_LIT("$"));
-    const slice token = import_sealed_token(slice_from(topic, is_note));
+    const slice token = import_encrypted_reply_token(slice_from(topic, is_note));
     uint8_t key[SEALED_KEY];
     char name[NAME];
     if (m->from == NULL || token.len == 0)
         return FORWARD_NO_RESPONSE;
     enter_term(r, h, term);
     derive_key(r, m->target, key);
-    if (!r->has_secret || !import_open_sealed(token, key, room, reply) || !is_granted(h, m, reply))
+    if (!r->has_secret || !import_decrypt_reply(token, key, room, reply) || !is_granted(h, m, reply))
         return FORWARD_NO_RESPONSE;
     memcpy(name, m->target.ptr, MQTT_TARGET);
     memcpy(name + MQTT_TARGET, token.ptr, SEALED_ID);

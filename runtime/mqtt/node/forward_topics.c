@@ -27,7 +27,7 @@ static void put_filter(struct byte_buf *out, slice subject)
     queue_filter_write(out, &(struct queue_filter_spec){.subject = subject, .inherits = true});
 }
 
-/* The pattern is that of live subjects, of stored ones, or of both. */
+/* Adds a filter for a pattern, which may match live subjects, stored ones, or both. */
 static void add_pattern(struct filters *f, slice pattern)
 {
     const slice topic = mqtt_stored_topic(pattern), filter = topic.len > 0 ? topic : pattern;
@@ -50,8 +50,8 @@ static bool imports_service(const struct share *importer, const struct account *
     return false;
 }
 
-/* Adds the account's sealed reply subjects, and the topics of their notes (mqtt/delivery/sealed.h). */
-static void add_responses(struct filters *f, const struct account *a)
+/* Adds filters for the account's encrypted reply subjects and their notes (mqtt/delivery/sealed.h). */
+static void add_response_filters(struct filters *f, const struct account *a)
 {
     char hash[MQTT_NAME_HASH], note[sizeof "$_R_.*.*..*" + MQTT_NAME_HASH];
     hash_name8(a->name, hash);
@@ -60,7 +60,7 @@ static void add_responses(struct filters *f, const struct account *a)
     put_filter(&f->text, slice_str(note + 1));
 }
 
-static void add_imports(struct filters *f, const struct account *to, const struct account *from)
+static void add_import_filters(struct filters *f, const struct account *to, const struct account *from)
 {
     const struct share *own = account_share(to), *other = account_share(from);
     for (size_t i = 0; own != NULL && i < own->stream_count; i++) {
@@ -72,10 +72,10 @@ static void add_imports(struct filters *f, const struct account *to, const struc
             add_pattern(f, other->services[i].local);
     }
     if (imports_service(own, from) || imports_service(other, to))
-        add_responses(f, to);
+        add_response_filters(f, to);
 }
 
-static void add_wants(struct filters *f, const struct account *a, const struct table *wants)
+static void add_edge_filters(struct filters *f, const struct account *a, const struct table *wants)
 {
     const struct share *share = account_share(a);
     for (const struct table_item *w = table_item_after(wants, NULL); w != NULL;
@@ -88,16 +88,16 @@ static void add_wants(struct filters *f, const struct account *a, const struct t
         add_pattern(f, source);
 }
 
-/* A request that exceeded the peer's max_payload would never arrive. */
+/* Long filters are replaced by ">", because a request above the peer's max_payload would never arrive. */
 void forward_write_filters(const struct hosted_stream *h, const struct account *from,
                            const struct table *wants, struct byte_buf *out)
 {
     struct filters f = {.takes_all = from == NULL && wants == NULL};
     const int64_t most = (int64_t)atomic_load(&h->shard->node->max_payload) / 2;
     if (from != NULL)
-        add_imports(&f, h->account, from);
+        add_import_filters(&f, h->account, from);
     else if (wants != NULL)
-        add_wants(&f, h->account, wants);
+        add_edge_filters(&f, h->account, wants);
     if (f.takes_all || (int64_t)f.text.len > most)
         put_filter(out, SLICE_LIT(">"));
     else
@@ -111,14 +111,14 @@ void forward_write_filters(const struct hosted_stream *h, const struct account *
 
 struct copies {
     struct delivery *delivery;
-    const struct share *share; /* of the account that gets them */
+    const struct share *share; /* the imports and mappings of the account that gets the copies */
     struct byte_buf *out;
     /* For a message that crosses a service import. It has no Response Topic if `reply.topic` is empty. */
     struct stored_request request;
     int64_t wall;
 };
 
-/* Adds a copy on this live subject, unless it has one. */
+/* Adds a copy on this live subject, unless the list has one already. */
 static void add_copy(const struct copies *c, enum forward_way way, slice topic)
 {
     if (!codec_subject_is_literal(topic) || slice_starts(topic, SLICE_LIT("$MQTT.")))
@@ -149,7 +149,7 @@ static slice mapped(const struct copies *c, slice subject)
 }
 
 /* The mapping of a topic's own subject takes precedence over one of its stored subject. */
-static void add_mapped(const struct copies *c, enum forward_way way, slice topic)
+static void add_mapped_copy(const struct copies *c, enum forward_way way, slice topic)
 {
     const slice live = mapped(c, topic);
     if (!slice_eq(live, topic)) {
@@ -168,7 +168,7 @@ struct import {
     bool same;
 };
 
-static void add_imported(const struct copies *c, const struct import *im, slice subject)
+static void add_imported_copy(const struct copies *c, const struct import *im, slice subject)
 {
     SCOPED_OUT text = {.grow = array_grow_out};
     if (!codec_subject_matches(im->pattern, subject))
@@ -179,12 +179,12 @@ static void add_imported(const struct copies *c, const struct import *im, slice 
     local = mqtt_stored_topic(subject).len > 0 ? mqtt_stored_topic(local) : local;
     c->out->failed |= !codec_out_ok(&text);
     if (!c->out->failed && local.len > 0)
-        (im->way == FORWARD_SERVICE_IMPORT ? add_mapped : add_copy)(c, im->way, local);
+        (im->way == FORWARD_SERVICE_IMPORT ? add_mapped_copy : add_copy)(c, im->way, local);
 }
 
 /* Returns `c` for a message that crosses a service import, with the terms for the responses to it. */
-static struct copies as_request(const struct copies *c, const struct forward_message *m,
-                                struct sealed_reply terms, const struct share_export *export)
+static struct copies with_response_options(const struct copies *c, const struct forward_message *m,
+                                           struct sealed_reply terms, const struct share_export *export)
 {
     struct copies request = *c;
     slice unused;
@@ -202,18 +202,19 @@ static struct copies as_request(const struct copies *c, const struct forward_mes
 }
 
 /* A response may have a Response Topic too, which leads through the same import. */
-static void add_response(const struct copies *c, const struct forward_message *m, struct sealed_reply reply)
+static void add_response_copy(const struct copies *c, const struct forward_message *m,
+                              struct sealed_reply reply)
 {
     reply.is_reversed = !reply.is_reversed;
-    const struct copies response = as_request(c, m, reply, NULL);
-    add_mapped(&response,
-               reply.response == SHARE_SINGLETON ? FORWARD_SINGLETON_RESPONSE : FORWARD_SERVICE_IMPORT,
-               reply.topic);
+    const struct copies response = with_response_options(c, m, reply, NULL);
+    add_mapped_copy(&response,
+                    reply.response == SHARE_SINGLETON ? FORWARD_SINGLETON_RESPONSE : FORWARD_SERVICE_IMPORT,
+                    reply.topic);
 }
 
-/* As for live messages, only a service import takes what an import has brought, and only if that was a
- * service import too. */
-static void add_imports_of(const struct copies *c, const struct forward_message *m)
+/* Adds the copies that the account's imports make. As for live messages, an imported message passes a further
+ * import only if both are service imports. */
+static void add_copies_for_imports(const struct copies *c, const struct forward_message *m)
 {
     const struct account *from = m->from;
     const struct share *own = c->share, *other = account_share(from);
@@ -224,8 +225,8 @@ static void add_imports_of(const struct copies *c, const struct forward_message 
         const struct stream_import *s = own->streams[i].import;
         const struct import im = {FORWARD_STREAM_IMPORT, s->subject, s->local, s->transform, s->same};
         if (s->exporter == from) {
-            add_imported(c, &im, topic);
-            add_imported(c, &im, stored);
+            add_imported_copy(c, &im, topic);
+            add_imported_copy(c, &im, stored);
         }
     }
     for (size_t i = 0;
@@ -236,9 +237,9 @@ static void add_imports_of(const struct copies *c, const struct forward_message 
             continue;
         const struct sealed_reply terms = {
             .threshold = s->export->threshold, .response = s->export->response, .granted = s->subject};
-        const struct copies request = as_request(c, m, terms, s->export);
-        add_imported(&request, &im, topic);
-        add_imported(&request, &im, stored);
+        const struct copies request = with_response_options(c, m, terms, s->export);
+        add_imported_copy(&request, &im, topic);
+        add_imported_copy(&request, &im, stored);
     }
 }
 
@@ -252,17 +253,17 @@ void forward_list_copies(struct hosted_stream *h, const struct forward_message *
     if (!codec_subject_is_literal(mqtt_stored_topic(m->subject)))
         return;
     if (response != NULL && c.share != NULL)
-        add_response(&c, m, *response);
+        add_response_copy(&c, m, *response);
     if (m->from == NULL)
-        add_mapped(&c, FORWARD_DOMAIN, mqtt_stored_topic(m->subject));
+        add_mapped_copy(&c, FORWARD_DOMAIN, mqtt_stored_topic(m->subject));
     else
-        add_imports_of(&c, m);
+        add_copies_for_imports(&c, m);
 }
 
 /* ---- headers ---- */
 
-/* The names of accounts hold only within a domain, and a message that has changed its account is new to every
- * domain. So a hop drops the places of the other kind. */
+/* QUEUES_VIA lists either accounts or domains. Account names hold only within a domain, and a message that
+ * has changed its account is new to every domain. So a hop drops the entries of the other kind. */
 bool forward_write_headers(const struct forward_message *m, slice hdr, enum forward_way way, bool keeps_id,
                            slice reply, struct byte_buf *out)
 {
@@ -278,7 +279,7 @@ bool forward_write_headers(const struct forward_message *m, slice hdr, enum forw
         hdr, (keeps_id && !is_singleton ? MQTT_KEEPS_ID : 0u) | (!is_service ? MQTT_KEEPS_REPLY : 0u), out);
     if (is_singleton) {
         buf_slice(out, SLICE_LIT("Nats-Msg-Id:" SEALED_ID_PREFIX));
-        buf_slice(out, slice_first(import_sealed_token(mqtt_stored_topic(m->subject)), SEALED_ID));
+        buf_slice(out, slice_first(import_encrypted_reply_token(mqtt_stored_topic(m->subject)), SEALED_ID));
         buf_slice(out, SLICE_LIT("\r\n"));
     }
     if (reply.len > 0) {
@@ -301,8 +302,8 @@ bool forward_write_headers(const struct forward_message *m, slice hdr, enum forw
 
 /* ---- republishing ---- */
 
-/* Writes the copy of a republished message. Its live copy has no reply subject, so its Response Topic is
- * unvouched. Returns whether something has taken it. */
+/* Writes the stored copy of a republished message, and returns whether it had a receiver. Its live copy has
+ * no reply subject, so its Response Topic gets the mark MQTT_UNVOUCHED. */
 static bool write_republished(struct hosted_stream *h, const struct stream_message *m, unsigned keeps)
 {
     struct byte_buf hdr = {0};
@@ -322,17 +323,18 @@ static bool write_republished(struct hosted_stream *h, const struct stream_messa
 static bool domain_has_messages_stream(const struct hosted_stream *h)
 {
     bool unused;
-    return catalog_find_captor(h->shard->node->meta, h->account->name, SLICE_LIT(QUEUES_TOPICS "_"),
-                               &unused) != 0;
+    return catalog_find_capturing_stream(h->shard->node->meta, h->account->name, SLICE_LIT(QUEUES_TOPICS "_"),
+                                         &unused) != 0;
 }
 
-/* A publisher does not wait for another domain. The order in its reply subject is that of the republishing
+/* Writes a stored copy for which a PubAck is awaited. If this domain has no $MQTT_msgs, it confirms at once:
+ * a publisher does not wait for another domain. The order in the reply subject is that of the republishing
  * stream, which $MQTT_msgs must not see. Only the last token identifies the request. */
-static void write_awaited(struct hosted_stream *h, struct stream_message m)
+static void write_copy_awaiting_ack(struct hosted_stream *h, struct stream_message m)
 {
     if (slice_starts(m.reply, SLICE_LIT(MQTT_COPIES_REPLY))) {
         const uint8_t *dot = memrchr(m.reply.ptr, '.', m.reply.len);
-        /* Without the subscription the copy is repeated. */
+        /* If the subscription fails, no PubAck arrives, and the copy is sent again. */
         (void)js_subscribe(&h->box, h->account, &h->mqtt.copied, HOSTED_TAG_COPIED, "%.*s.*",
                            (int)(dot - m.reply.ptr), (const char *)m.reply.ptr);
     }
@@ -354,7 +356,7 @@ bool hosted_mqtt_republished(struct hosted_stream *h, const struct stream_messag
     if (!mqtt_copy_is_announced(m->hdr))
         return false;
     if (m->reply.len > 0 && mqtt_stored_topic(m->subject).len > 0)
-        write_awaited(h, *m);
+        write_copy_awaiting_ack(h, *m);
     if (stream_kind_is_reserved(h->kind) || m->subject.ptr[0] == '$')
         return false;
     if (m->reply.len > 0 && domain_has_messages_stream(h))

@@ -282,7 +282,7 @@ static bool account_captures_subject(void *ctx, slice subject)
     struct catalog *catalog = h->shard->node->meta;
     bool unused;
     return subject.len == 0 ? catalog_has_capturing_streams(catalog, h->account->name)
-                            : catalog_find_captor(catalog, h->account->name, subject, &unused) != 0;
+                            : catalog_find_capturing_stream(catalog, h->account->name, subject, &unused) != 0;
 }
 
 static bool reply_key(void *ctx, slice target, uint8_t key[QUEUES_REPLY_KEY])

@@ -78,7 +78,7 @@ static void begin_first_message_wait(struct mqtt_ack *a, uint32_t key)
     *all->trial = (struct mqtt_capture_trial){.ack = a, .bit = bit};
 }
 
-bool mqtt_capture_defer(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy)
+bool mqtt_capture_defer_session_copy(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy)
 {
     if (copy == NULL || !awaits_first_stream_reply(a))
         return false;
@@ -397,8 +397,8 @@ static bool publish_on_confirmed_subject(const struct mqtt_publisher *s, struct 
     return true;
 }
 
-bool mqtt_publish_awaited(const struct mqtt_publisher *s, struct message *m, struct mqtt_ack *a,
-                          struct mqtt_live_copy how)
+bool mqtt_publish_awaiting_stream(const struct mqtt_publisher *s, struct message *m, struct mqtt_ack *a,
+                                  struct mqtt_live_copy how)
 {
     const struct mqtt_settings settings = mqtt_settings_now(s->account->host);
     const struct mqtt_captor captor = find_capturing_stream(s->account, &settings, m->subject);

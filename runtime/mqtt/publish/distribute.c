@@ -214,7 +214,7 @@ static bool may_be_reply(const struct mqtt_publisher *s, slice topic)
  * PUBREL has published it. */
 struct release {
     struct mqtt_ack *ack;
-    struct mqtt_message *live; /* It has the reply subject in place of the payload. */
+    struct mqtt_message *live; /* The live message, with the reply subject in place of the payload. */
     uint64_t id;
 };
 
@@ -223,11 +223,11 @@ static uint64_t release_id(const struct mqtt_publication *p)
     return hash_bytes(slice_str(p->msg_id), 0) | 1;
 }
 
-/* Returns whether an earlier PUBREL has brought the message to all but its capturing stream. */
+/* Returns whether an earlier PUBREL has delivered the message to all but the stream that captures it. */
 static bool was_interrupted(const struct mqtt_publication *p, const struct mqtt_ack *a)
 {
     return a != NULL && a->type == CODEC_MQTT_PUBCOMP &&
-           mqtt_interrupted_mark(a->session, a->id) == (uint32_t)release_id(p);
+           mqtt_interrupted_release_hash(a->session, a->id) == (uint32_t)release_id(p);
 }
 
 static void on_released(void *ctx, const struct mqtt_message *stored, const struct mqtt_js_response *answer)
@@ -241,9 +241,9 @@ static void on_released(void *ctx, const struct mqtt_message *stored, const stru
     struct message m = {
         .subject = r->live->subject, .reply = r->live->payload, .hdr = r->live->hdr, .data = stored->payload};
     const struct mqtt_live_copy how = {r->id, .is_repeat = answer->duplicate && !a->staged_here};
-    if (answer->outcome == MQTT_DONE && a->staged != 0) /* A failure to retain the message has reset it. */
+    if (answer->outcome == MQTT_DONE && a->staged != 0) /* A failure to retain it has reset `staged`. */
         a->release_mark = (uint32_t)r->id;
-    if (answer->outcome == MQTT_DONE && !mqtt_publish_awaited(&s, &m, a, how))
+    if (answer->outcome == MQTT_DONE && !mqtt_publish_awaiting_stream(&s, &m, a, how))
         mqtt_ack_fail(a, &MQTT_NO_MEMORY);
     mqtt_message_drop(r->live);
     free(r);
@@ -287,7 +287,7 @@ static bool store(const struct mqtt_publisher *s, const struct mqtt_publication 
     slice block = pub_header(s, p, true, &hdr);
     struct mqtt_message *copy = block.len > 0 ? mqtt_message_new(to, block, p->payload, 0) : NULL;
     free(hdr.ptr);
-    return mqtt_capture_defer(a, s->session, copy) || write_copy(a, s->session, copy, fn, ctx);
+    return mqtt_capture_defer_session_copy(a, s->session, copy) || write_copy(a, s->session, copy, fn, ctx);
 }
 
 static bool release(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice to,
@@ -302,7 +302,6 @@ static bool release(const struct mqtt_publisher *s, const struct mqtt_publicatio
     return false;
 }
 
-/* Publishes a will or a message of QoS 0. */
 static void publish_unacknowledged(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice to,
                                    struct message *live)
 {
@@ -339,11 +338,12 @@ void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publicati
     if (ok && a == NULL)
         publish_unacknowledged(s, &p, slice_make(to, len), &m);
     else if (ok && (is_repeat || a->is_marked))
-        ok = mqtt_publish_awaited(s, &m, a, (struct mqtt_live_copy){release_id(&p), .is_repeat = true});
+        ok = mqtt_publish_awaiting_stream(s, &m, a,
+                                          (struct mqtt_live_copy){release_id(&p), .is_repeat = true});
     else if (ok && a->type == CODEC_MQTT_PUBCOMP)
         ok = release(s, &p, slice_make(to, len), &m, a);
     else if (ok)
-        ok = mqtt_publish_awaited(s, &m, a, (struct mqtt_live_copy){.id = 0}) &&
+        ok = mqtt_publish_awaiting_stream(s, &m, a, (struct mqtt_live_copy){.id = 0}) &&
              store(s, &p, slice_make(to, len), a, on_stored, a);
     if (!ok)
         fail_for_memory(s, a);

@@ -99,7 +99,7 @@ void mqtt_ack_settle(struct mqtt_ack *a)
         mqtt_message_drop(a->staging);
         a->staging = NULL;
         if (a->release_mark != 0)
-            mqtt_set_interrupted_mark(a->session, a->id, a->release_mark);
+            mqtt_set_interrupted_release(a->session, a->id, a->release_mark);
     }
     if (a->session != NULL)
         mqtt_session_settle(a->session);
@@ -369,7 +369,7 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
 static void complete_release(struct mqtt_ack *a)
 {
     a->release_mark = 0;
-    mqtt_set_interrupted_mark(a->session, a->id, 0);
+    mqtt_set_interrupted_release(a->session, a->id, 0);
 }
 
 /* Another connection of the session may have deleted the staged message first. */
@@ -416,7 +416,7 @@ slice mqtt_release_id(const struct mqtt_account *a, const struct mqtt_js_message
     return slice_str(out);
 }
 
-slice mqtt_mark_subject(const struct mqtt_js_message *staged, struct codec_out *out)
+slice mqtt_release_mark_subject(const struct mqtt_js_message *staged, struct codec_out *out)
 {
     char suffix[24];
     snprintf(suffix, sizeof suffix, "-%llu", (unsigned long long)staged->seq);
@@ -501,12 +501,12 @@ static void on_copy_requested(void *ctx, const struct mqtt_reply *r)
     mqtt_parse_response(r, &answer);
     if (r->failed != NULL || answer.outcome == MQTT_TRANSIENT)
         mqtt_ack_fail(a, &answer);
-    mqtt_ack_settle(a); /* As in on_mark_loaded. NOLINTNEXTLINE(clang-analyzer-unix.Malloc) */
+    mqtt_ack_settle(a); /* As in on_release_mark_loaded. NOLINTNEXTLINE(clang-analyzer-unix.Malloc) */
     end_loading(a);
 }
 
-/* Repeats the write of a marked message for a server that maps it beyond a leaf link. Returns false if there
- * is no reply to wait for. */
+/* Repeats the write of a message that an earlier PUBREL has stored, for a server that maps it beyond a leaf
+ * link. Returns false if there is no reply to wait for. */
 static bool request_mapped_copy(struct mqtt_ack *a, slice id)
 {
     const struct mqtt_js_message *staged = &a->loaded->message;
@@ -514,7 +514,7 @@ static bool request_mapped_copy(struct mqtt_ack *a, slice id)
     slice topic, flags;
     if (!codec_headers_get_unchecked(staged->hdrs, SLICE_LIT("Nmqtt-Subject"), &topic) || topic.len == 0 ||
         !codec_headers_get_unchecked(staged->hdrs, SLICE_LIT("Nmqtt-Pub"), &flags))
-        return false; /* release() refuses it. */
+        return false; /* The caller's release() then refuses the message. */
     SCOPED_OUT subject = MUST_JOIN(SLICE_LIT(QUEUES_TOPICS), topic);
     codec_out_put(&hdr, SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:2\r\n"));
     if (flags.len >= 2 && (hex_digit(flags.ptr[1]) & 1) &&
@@ -537,7 +537,7 @@ static bool request_mapped_copy(struct mqtt_ack *a, slice id)
     return sent;
 }
 
-static void on_mark_loaded(void *ctx, const struct mqtt_reply *r)
+static void on_release_mark_loaded(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
     SCOPED_RESPONSE answer;
@@ -556,13 +556,14 @@ static void on_mark_loaded(void *ctx, const struct mqtt_reply *r)
         end_loading(a); /* NOLINT(clang-analyzer-unix.Malloc) */
 }
 
-/* An earlier connection may have begun the release of a message that it has staged. */
+/* Handles a QoS 2 message loaded for a PUBREL. An earlier connection may have begun to release it. */
 static void on_loaded(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
     SCOPED_OUT subject = MUST_OUT;
     const bool may_have_mark = mqtt_parse_response(r, a->loaded) && a->loaded->has_message && !a->staged_here;
-    if (!may_have_mark || !load_staged(a, mqtt_mark_subject(&a->loaded->message, &subject), on_mark_loaded))
+    if (!may_have_mark ||
+        !load_staged(a, mqtt_release_mark_subject(&a->loaded->message, &subject), on_release_mark_loaded))
         end_loading(a);
 }
 
@@ -657,7 +658,7 @@ void mqtt_stamp_publisher(struct account *a, const struct client *c, slice subje
     const struct share *share = account_share(a);
     if (!stamp_is_on(share) || !codec_out_ok(lines))
         return;
-    const bool is_named = c != NULL && c->stamp != NULL && stamp_is_chosen(share, subject);
+    const bool is_named = c != NULL && c->stamp != NULL && stamp_applies_to_subject(share, subject);
     struct codec_out stamped = {.grow = array_grow_out};
     stamp_put_lines(&stamped, codec_out_slice(lines), is_named ? slice_str(c->stamp) : SLICE_EMPTY);
     free(lines->ptr);

@@ -40,7 +40,7 @@ struct mqtt_publisher {
  * writes. */
 void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publication *p, struct mqtt_ack *a);
 
-/* Stores the copy that mqtt_capture_defer has taken, and lets `a` wait for it. It takes the reference. */
+/* Stores the copy that mqtt_capture_defer_session_copy took, and lets `a` wait. Takes the reference. */
 void mqtt_store_deferred(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy);
 
 /* [loop] Passes a live copy to the account's subscribers. */
@@ -49,14 +49,14 @@ void mqtt_deliver_live(struct mqtt_account *a, struct net_loop *l, struct origin
 /* capture.c: the live copy of a message that is acknowledged. */
 struct mqtt_live_copy {
     uint64_t id;    /* The ID by which a stream recognizes the repeats of a client, or 0. */
-    bool is_repeat; /* The subscribers have had the message, so only a stream gets it. */
+    bool is_repeat; /* The subscribers have had the message already, so only a stream gets it. */
 };
 /* Publishes the live copy, and lets `a` wait for the stream that captures it. Returns false on allocation
  * failure, and the caller then fails `a`. */
-bool mqtt_publish_awaited(const struct mqtt_publisher *s, struct message *m, struct mqtt_ack *a,
-                          struct mqtt_live_copy how);
-/* Returns true, and takes the reference, if the copy for the sessions must wait for that stream's reply. */
-bool mqtt_capture_defer(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy);
+bool mqtt_publish_awaiting_stream(const struct mqtt_publisher *s, struct message *m, struct mqtt_ack *a,
+                                  struct mqtt_live_copy how);
+/* Returns true, and takes the reference, if the sessions' copy must wait for a capturing stream's reply. */
+bool mqtt_capture_defer_session_copy(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy);
 
 /* publish.c: applies the account's `stamp_publisher` to the header lines of a message. `c` is NULL for a will
  * whose connection has closed, because other users can write the record that has kept it. */
@@ -66,9 +66,8 @@ void mqtt_stamp_publisher(struct account *a, const struct client *c, slice subje
  * (client_awaits_peers). Call it again after MQTT_VERDICT_POLL. */
 bool mqtt_awaits_peers(struct client *c, slice subject, slice properties);
 #define MQTT_VERDICT_POLL (NS_PER_SECOND / 1000)
-/* Pauses the connection for that check of a PUBLISH, and returns true if the packet must be parsed again. */
+/* Pauses the connection while a response topic's check awaits a peer. Returns true to parse `p` again. */
 bool mqtt_wait_for_peers(struct client *c, const struct codec_mqtt_publish *p);
-/* Handles a complete PUBLISH packet. */
 void mqtt_on_publish(struct client *c, const struct codec_mqtt_publish *p);
 /* Counts a message and returns whether the client may publish it. Logs a refusal. */
 bool mqtt_admit(struct client *c, struct message *m);
@@ -77,8 +76,8 @@ void mqtt_on_pubrel(struct client *c, uint16_t id);
 /* Writes the Nats-Msg-Id under which this staged message is released, and returns it. */
 slice mqtt_release_id(const struct mqtt_account *a, const struct mqtt_js_message *staged,
                       char out[MQTT_RECORD_SUBJECT]);
-/* Appends and returns the subject of its mark (upkeep/releases.c). */
-slice mqtt_mark_subject(const struct mqtt_js_message *staged, struct codec_out *out);
+/* Appends and returns the subject that marks a staged message as released (upkeep/releases.c). */
+slice mqtt_release_mark_subject(const struct mqtt_js_message *staged, struct codec_out *out);
 /* Discards the pending acknowledgements of a connection that is closing. */
 void mqtt_drop_acks(struct client *c);
 /* Returns the client as a publisher. The result borrows from the client. */

@@ -222,10 +222,10 @@ static void delete_seq(struct mqtt_account *a, struct net_loop *l, uint64_t seq)
 }
 
 /* Returns whether the message must stay for another domain, and then leaves its deletion to
- * delete_served_markers. Beyond MARKERS_MAX, and on allocation failure, it stays until the next load. */
-static bool await_rival(struct mqtt_retained *r, uint64_t seq, slice hdr)
+ * delete_synced_removal_markers. Beyond MARKERS_MAX or without memory, it stays until the next load. */
+static bool keep_marker_for_other_domain(struct mqtt_retained *r, uint64_t seq, slice hdr)
 {
-    slice domain = mqtt_sync_rival_of(r->account->sync, hdr);
+    slice domain = mqtt_sync_domain_with_older_value(r->account->sync, hdr);
     struct awaited_marker k = {.seq = seq, .time = mqtt_stamp_of(hdr).time};
     if (domain.len != sizeof k.domain)
         return false;
@@ -282,7 +282,7 @@ void mqtt_retained_expire(struct mqtt_account *a, struct net_loop *l)
     }
     pthread_mutex_unlock(&r->lock);
     for (size_t i = 0; i < removed.count; i++) {
-        if (!await_rival(r, removed.items[i]->seq, removed.items[i]->hdr))
+        if (!keep_marker_for_other_domain(r, removed.items[i]->seq, removed.items[i]->hdr))
             delete_seq(a, l, removed.items[i]->seq);
     }
     mqtt_matches_free(&removed);
@@ -419,7 +419,7 @@ static void plan_deletion(struct mqtt_retained *r, struct net_loop *l, uint64_t 
 
 /* Plans the deletion of the awaited markers whose domain has pulled from this server, or has been away for
  * too long. */
-static void delete_served_markers(struct mqtt_retained *r, struct net_loop *l)
+static void delete_synced_removal_markers(struct mqtt_retained *r, struct net_loop *l)
 {
     struct awaited_marker k;
     SCOPED_BUF waiting = {0};
@@ -430,7 +430,8 @@ static void delete_served_markers(struct mqtt_retained *r, struct net_loop *l)
     pthread_mutex_unlock(&r->lock);
     for (size_t at = 0; at + sizeof k <= all.len; at += sizeof k) {
         memcpy(&k, all.ptr + at, sizeof k);
-        if (k.time < oldest || mqtt_sync_has_served(r->account->sync, slice_make(k.domain, sizeof k.domain)))
+        if (k.time < oldest ||
+            mqtt_sync_domain_has_pulled(r->account->sync, slice_make(k.domain, sizeof k.domain)))
             plan_deletion(r, l, k.seq);
         else
             buf_slice(&waiting, slice_make(&k, sizeof k));
@@ -444,7 +445,7 @@ static void delete_served_markers(struct mqtt_retained *r, struct net_loop *l)
 void mqtt_retained_delete_markers(struct mqtt_account *a, struct net_loop *l)
 {
     struct mqtt_retained *r = a->retained;
-    delete_served_markers(r, l);
+    delete_synced_removal_markers(r, l);
     pthread_mutex_lock(&r->lock);
     struct byte_buf all = r->markers;
     size_t due = r->markers_due / 8 < MARKERS_AT_ONCE ? r->markers_due : (size_t)8 * MARKERS_AT_ONCE;
@@ -610,7 +611,7 @@ static enum delivery_verdict on_consumer_delivery(struct delivery_service *s, st
         mqtt_sync_defend(r->account->sync, crossed);
     if (is_news)
         mqtt_sync_announce(r->account->sync, d, subject, m);
-    if (m->data.len == 0 && !await_rival(r, ack.stream_seq, m->hdr) &&
+    if (m->data.len == 0 && !keep_marker_for_other_domain(r, ack.stream_seq, m->hdr) &&
         (mqtt_retained_is_from_here(r->account->host, m->hdr) ||
          mqtt_sync_is_foreign(r->account->sync, m->hdr)))
         plan_deletion(r, net_connection_loop(d->loop), ack.stream_seq);

@@ -56,15 +56,16 @@ void mqtt_sync_stamp(struct mqtt_sync *y, slice subject, struct mqtt_stamp clien
     codec_out_put(hdr, stamp_line(is_will ? MQTT_WILL_STAMP : MQTT_CLIENT_STAMP, client, line));
     const slice before = old != NULL ? old->hdr : SLICE_EMPTY;
     const struct mqtt_stamp rival =
-        mqtt_stamp_named(before, mqtt_sync_is_foreign(y, before) ? MQTT_STAMP : MQTT_RIVAL_STAMP);
+        mqtt_stamp_from_header(before, mqtt_sync_is_foreign(y, before) ? MQTT_STAMP : MQTT_RIVAL_STAMP);
     if (rival.domain.len > 0)
         codec_out_put(hdr, stamp_line(MQTT_RIVAL_STAMP, rival, line));
     mqtt_message_drop(old);
 }
 
-slice mqtt_sync_rival_of(const struct mqtt_sync *y, slice hdr)
+slice mqtt_sync_domain_with_older_value(const struct mqtt_sync *y, slice hdr)
 {
-    slice domain = y != NULL && y->is_hub ? mqtt_stamp_named(hdr, MQTT_RIVAL_STAMP).domain : SLICE_EMPTY;
+    slice domain =
+        y != NULL && y->is_hub ? mqtt_stamp_from_header(hdr, MQTT_RIVAL_STAMP).domain : SLICE_EMPTY;
     return domain.len > 0 && slice_eq_str(domain, y->domain) ? SLICE_EMPTY : domain;
 }
 
@@ -73,7 +74,7 @@ bool mqtt_sync_is_fetched(slice hdr)
     return slice_starts(hdr, SLICE_LIT(MQTT_SYNCED_HEAD SYNC_FETCHED));
 }
 
-/* A site has stamped its values with the empty domain under earlier releases, and before take_site_name. */
+/* A site's own values have the empty domain if an earlier release wrote them, or before take_site_name. */
 static bool is_former_stamp(const struct mqtt_sync *y, slice domain, slice hdr)
 {
     return y->site[0] != '\0' && slice_eq_str(domain, y->plain) &&
@@ -101,13 +102,13 @@ bool mqtt_sync_outranks(const struct mqtt_message *a, const struct mqtt_message 
 
 static bool is_from_later_connection(const struct mqtt_message *m, struct mqtt_stamp client)
 {
-    struct mqtt_stamp writer = mqtt_stamp_named(m->hdr, MQTT_CLIENT_STAMP);
+    struct mqtt_stamp writer = mqtt_stamp_from_header(m->hdr, MQTT_CLIENT_STAMP);
     if (writer.domain.len == 0)
-        writer = mqtt_stamp_named(m->hdr, MQTT_WILL_STAMP);
+        writer = mqtt_stamp_from_header(m->hdr, MQTT_WILL_STAMP);
     return slice_eq(writer.domain, client.domain) && writer.time > client.time;
 }
 
-bool mqtt_sync_has_moved(const struct mqtt_sync *y, slice subject, struct mqtt_stamp client)
+bool mqtt_sync_client_has_moved(const struct mqtt_sync *y, slice subject, struct mqtt_stamp client)
 {
     struct mqtt_message *m = y != NULL ? mqtt_retained_find(y->account->retained, subject) : NULL;
     bool has_moved = m != NULL && mqtt_sync_is_foreign(y, m->hdr) && is_from_later_connection(m, client);
@@ -117,7 +118,7 @@ bool mqtt_sync_has_moved(const struct mqtt_sync *y, slice subject, struct mqtt_s
 
 bool mqtt_sync_is_late_will(const struct mqtt_message *will, const struct mqtt_message *value)
 {
-    const struct mqtt_stamp client = mqtt_stamp_named(will->hdr, MQTT_WILL_STAMP);
+    const struct mqtt_stamp client = mqtt_stamp_from_header(will->hdr, MQTT_WILL_STAMP);
     return client.domain.len > 0 && is_from_later_connection(value, client) &&
            !slice_eq(mqtt_stamp_of(will->hdr).domain, mqtt_stamp_of(value->hdr).domain);
 }
@@ -285,7 +286,7 @@ bool mqtt_sync_needs_markers(const struct mqtt_sync *y)
     return y->has_hub && ledger_used(&y->account->account->leafnodes) == 0;
 }
 
-bool mqtt_sync_has_served(const struct mqtt_sync *y, slice domain)
+bool mqtt_sync_domain_has_pulled(const struct mqtt_sync *y, slice domain)
 {
     for (const struct sync_peer *p = table_item_after(&y->peers, NULL); p != NULL;
          p = table_item_after(&y->peers, &p->item)) {
@@ -571,8 +572,9 @@ static bool has_bridge(const struct mqtt_sync *y)
     return false;
 }
 
-/* A cluster that may extend a hub stamps its values as that hub does, until it meets one with other streams.
- * Such a hub has got empty responses if it has no domain either, so all pulls begin again. */
+/* Switches the stamps of retained values to the site's own name. A cluster that may extend a hub uses that
+ * hub's name until it meets a hub with other streams. If that hub has no domain either, it has got empty
+ * responses so far, so all pulls begin again. */
 static void take_site_name(struct mqtt_sync *y)
 {
     if (y->site[0] == '\0')

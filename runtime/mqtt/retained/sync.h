@@ -42,10 +42,10 @@ bool mqtt_sync_has_fetched(const struct mqtt_sync *y, uint64_t ticket);
 bool mqtt_sync_needs_markers(const struct mqtt_sync *y);
 
 /* Returns whether a server of the domain with this hash has pulled over a link that is still up. */
-bool mqtt_sync_has_served(const struct mqtt_sync *y, slice domain);
+bool mqtt_sync_domain_has_pulled(const struct mqtt_sync *y, slice domain);
 /* [any] Returns the hash of a domain that may offer this hub a predecessor of the value or removal with these
  * headers, or an empty slice. */
-slice mqtt_sync_rival_of(const struct mqtt_sync *y, slice hdr);
+slice mqtt_sync_domain_with_older_value(const struct mqtt_sync *y, slice hdr);
 
 /* [any] Appends the header lines that stamp a new retained message. `client` is its MQTT_CLIENT_STAMP or
  * MQTT_WILL_STAMP. */
@@ -66,7 +66,7 @@ void mqtt_sync_defend(struct mqtt_sync *y, struct mqtt_message *m);
  * never sees a removal that is replaced at once. */
 void mqtt_sync_own_removal(struct mqtt_sync *y, slice subject, slice hdr);
 /* [any] Returns whether the client has since connected to another domain, and written the topic there. */
-bool mqtt_sync_has_moved(const struct mqtt_sync *y, slice subject, struct mqtt_stamp client);
+bool mqtt_sync_client_has_moved(const struct mqtt_sync *y, slice subject, struct mqtt_stamp client);
 /* [any] Returns whether `will` is the will of a client that has written `value` over a later connection, in
  * another domain. The value then wins, whatever their times are. */
 bool mqtt_sync_is_late_will(const struct mqtt_message *will, const struct mqtt_message *value);

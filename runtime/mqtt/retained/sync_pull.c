@@ -211,9 +211,10 @@ static void warn_of_conflict(const struct mqtt_sync *y, slice subject, const cha
 #define CLOCKS_DECIDE "The value that is later by their clocks stays"
 #define MAY_DIFFER    "Their values may differ until the next write"
 
-/* Asks a hub to pull again if it has listed a predecessor of a value that it has published itself, as after a
+/* Asks a hub to pull again if it has listed an older value than one that it has published itself, as after a
  * restore. A recent value may only have overtaken the response. */
-static void offer_if_lost(struct sync_peer *p, const struct mqtt_message *listed, struct mqtt_message *own)
+static void offer_value_if_hub_lost_it(struct sync_peer *p, const struct mqtt_message *listed,
+                                       struct mqtt_message *own)
 {
     const struct mqtt_stamp theirs = mqtt_stamp_of(listed->hdr);
     if (!p->is_hub || theirs.time >= own->time ||
@@ -252,7 +253,7 @@ void sync_on_value(struct sync_peer *p, const struct mqtt_message *m)
             warn_of_conflict(p->sync, old->subject, CLOCKS_DECIDE);
         import(p, mqtt_message_new(m->subject, m->hdr, m->payload, 0), stamp.time, old);
     } else if (old != NULL && differs(m, old)) {
-        offer_if_lost(p, m, old);
+        offer_value_if_hub_lost_it(p, m, old);
     }
     mqtt_message_drop(old);
 }

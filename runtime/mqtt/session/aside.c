@@ -10,8 +10,8 @@ static slice subject_of(const struct mqtt_session *s, const char *name, struct c
     return codec_out_slice(out);
 }
 
-void mqtt_aside_write(struct mqtt_session *s, const char *name, slice body, mqtt_session_reply_fn *fn,
-                      void *ctx)
+void mqtt_side_message_write(struct mqtt_session *s, const char *name, slice body, mqtt_session_reply_fn *fn,
+                             void *ctx)
 {
     char room[MQTT_NAME];
     SCOPED_OUT subject = MUST_OUT;
@@ -38,13 +38,13 @@ static void request_by_subject(struct mqtt_session *s, struct mqtt_request q, co
     mqtt_session_request(s, &q, fn, ctx);
 }
 
-void mqtt_aside_load(struct mqtt_session *s, const char *name, mqtt_session_reply_fn *fn, void *ctx)
+void mqtt_side_message_load(struct mqtt_session *s, const char *name, mqtt_session_reply_fn *fn, void *ctx)
 {
     const struct mqtt_request q = {.kind = "ML", .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_qos2in")};
     request_by_subject(s, q, "last_by_subj", name, fn, ctx);
 }
 
-void mqtt_aside_delete(struct mqtt_session *s, const char *name, mqtt_session_reply_fn *fn, void *ctx)
+void mqtt_side_message_delete(struct mqtt_session *s, const char *name, mqtt_session_reply_fn *fn, void *ctx)
 {
     const struct mqtt_request q = {.kind = "SG", .subject = SLICE_LIT("$JS.API.STREAM.PURGE.$MQTT_qos2in")};
     request_by_subject(s, q, "filter", name, fn, ctx);

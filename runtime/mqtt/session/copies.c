@@ -32,7 +32,7 @@ static const char *name_of(uint16_t id, uint64_t seq, char out[MQTT_NAME])
 void mqtt_copy_load(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_session_reply_fn *fn)
 {
     char name[MQTT_NAME];
-    mqtt_aside_load(s, name_of(e->id, e->source.seq, name), fn, NULL);
+    mqtt_side_message_load(s, name_of(e->id, e->source.seq, name), fn, NULL);
 }
 
 struct mqtt_message *mqtt_copy_read(slice body)
@@ -58,7 +58,7 @@ void mqtt_copy_discard(struct mqtt_session *s, struct mqtt_entry *e)
 {
     char name[MQTT_NAME];
     if (e->has_copy)
-        mqtt_aside_delete(s, name_of(e->id, e->source.seq, name), on_deleted, NULL);
+        mqtt_side_message_delete(s, name_of(e->id, e->source.seq, name), on_deleted, NULL);
     e->has_copy = false;
 }
 
@@ -107,7 +107,7 @@ static void on_written(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
     if (is_stored && e != NULL)
         e->has_copy = true;
     else if (is_stored)
-        mqtt_aside_delete(s, name_of(c->id, c->seq, name), on_deleted, NULL);
+        mqtt_side_message_delete(s, name_of(c->id, c->seq, name), on_deleted, NULL);
     else if (e != NULL)
         fail(s, answer);
     end_copying(c);
@@ -126,7 +126,7 @@ static void write_copy(struct mqtt_session *s, struct copying *c, const struct m
     if (body.failed)
         on_written(s, c, &MQTT_NO_MEMORY);
     else
-        mqtt_aside_write(s, name_of(c->id, c->seq, name), buf_view(&body), on_written, c);
+        mqtt_side_message_write(s, name_of(c->id, c->seq, name), buf_view(&body), on_written, c);
 }
 
 static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
@@ -140,7 +140,7 @@ static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response
         on_written(s, c, answer);
 }
 
-bool mqtt_copy_round(struct mqtt_feed *f)
+bool mqtt_copy_unacked_messages(struct mqtt_feed *f)
 {
     struct mqtt_session *s = f->session;
     struct mqtt_entry *e = s->queue.publishes.first;

@@ -188,7 +188,7 @@ static void start_requests(struct mqtt_session *s)
         s->open_requests++;
         if (!needs_request(f))
             mqtt_feed_request_ended(f, true);
-        else if (f->state != MQTT_FEED_DELETE || !mqtt_copy_round(f))
+        else if (f->state != MQTT_FEED_DELETE || !mqtt_copy_unacked_messages(f))
             (f->kind == MQTT_FEED_QUEUE ? mqtt_reader_request : mqtt_consumer_request)(f);
     }
     s->starting_requests = false;

@@ -20,7 +20,8 @@
 #define GAP_DELAY      (NS_PER_SECOND / 10)
 
 enum { READ_AHEAD = 64 }; /* Messages that are fetched beyond the client's window. */
-/* The deliveries that an unacknowledged message may keep in the stream before it is pinned. */
+/* The number of later deliveries that an unacknowledged message may keep in the stream. The queue then moves
+ * on, and keeps only that message by a QUEUES_PIN filter. */
 enum { PASSED_MAX = 1024, PASSED_BYTES_MAX = 1 << 20 };
 
 static void send_queue_request(struct mqtt_feed *f, const char *verb, const struct byte_buf *body,

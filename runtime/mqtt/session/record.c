@@ -171,10 +171,10 @@ static void put_resume_point(const struct mqtt_filter *f, slice from, uint64_t s
     codec_json_object_end(w);
 }
 
-/* The resume point of a filter that awaits only fetched values. It is the last character of Unicode. */
+/* The last Unicode character sorts after all subjects. A filter resumes here if it awaits only hub values. */
 #define AFTER_ALL_SUBJECTS SLICE_LIT("\xf4\x8f\xbf\xbf")
 
-/* A filter has one resume point, although late values follow the sorted ones of its SUBSCRIBE. */
+/* Each filter stores one point at which its retained messages resume, although late values are unsorted. */
 static void write_retained(struct mqtt_session *s, struct codec_json_writer *w)
 {
     codec_json_key(w, SLICE_LIT("topics"));
@@ -271,7 +271,7 @@ static void write_delivery(struct mqtt_session *s, struct codec_json_writer *w)
     codec_json_object_end(w);
 }
 
-static void write_interrupted(const struct mqtt_session *s, struct codec_json_writer *w)
+static void write_interrupted_releases(const struct mqtt_session *s, struct codec_json_writer *w)
 {
     struct mqtt_interrupted r;
     if (s->interrupted.len == 0)
@@ -330,7 +330,7 @@ bool mqtt_record_write(struct mqtt_session *s, struct codec_out *out)
         codec_json_put_uint(&w, "reader", s->lifecycle.reader);
     }
     write_will(s, &w);
-    write_interrupted(s, &w);
+    write_interrupted_releases(s, &w);
     write_filters(s, &w);
     write_consumers(s, &w);
     if (delivers && !s->lifecycle.clean && (complete || s->queue.by_id.count > 0))
@@ -367,7 +367,7 @@ struct record {
     struct mqtt_session *session;
     struct mqtt_filter **filters;
     size_t filter_count;
-    const struct permissions *newcomer; /* while mqtt_record_refusal checks the filters */
+    const struct permissions *newcomer; /* the connecting user's, during mqtt_record_refusal */
 };
 
 struct consumer_config {
@@ -671,8 +671,8 @@ static bool apply(struct record *r, struct mqtt_session *s)
     s->adopted = !r->has_delivery && !s->queued;
     s->uncertain = r->lifecycle.left == 0;
     for (size_t i = 0; i + 1 < r->interrupted.count; i += 2)
-        mqtt_set_interrupted_mark(s, (uint16_t)r->interrupted.items[i],
-                                  (uint32_t)r->interrupted.items[i + 1]);
+        mqtt_set_interrupted_release(s, (uint16_t)r->interrupted.items[i],
+                                     (uint32_t)r->interrupted.items[i + 1]);
     r->session = s;
     r->filter_count = 0;
     /* Each member of "subs" takes more than four bytes. */
@@ -745,8 +745,9 @@ static bool may_read_filter(struct record *r, uint8_t *key, size_t len, slice)
                          : read_rules_cover(read_rules_of(r->newcomer), subject);
 }
 
-/* A user who may read all that the session gets could take its messages anyway. The session's own user keeps
- * it after it has lost a permission, and so does a successor with the same lists, such as a renewed JWT. */
+/* Another user may take the session if it may read all that the session gets, because it could read those
+ * messages anyway. The session's own user keeps it after losing a permission, and so does a user with the
+ * same lists, such as a renewed JWT. */
 const char *mqtt_record_refusal(const struct client *c, slice json)
 {
     struct record r;

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { PART_MAX = 16000 }; /* Bytes. The hub's max_payload may be lower than this server's. */
+enum { PART_MAX = 16000 }; /* Bytes of a part. The hub's max_payload may be lower than ours. */
 
 /* The rules while their parts are written or read, one after the other. */
 struct transfer {
@@ -75,14 +75,14 @@ static void on_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
         write_part(s, ctx);
 }
 
-/* A conflict after the deletion is one with an earlier attempt of the same write. */
+/* After the part's deletion, a conflict can only come from an earlier attempt of this write. */
 static void on_written(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     struct transfer *t = ctx;
     char name[MQTT_NAME];
     if (answer->outcome == MQTT_CONFLICT && !t->has_deleted) {
         t->has_deleted = true;
-        mqtt_aside_delete(s, name_of(t, name), on_deleted, t);
+        mqtt_side_message_delete(s, name_of(t, name), on_deleted, t);
     } else if (answer->outcome == MQTT_CONFLICT || mqtt_response_has(answer, answer->seq > 0)) {
         t->has_deleted = false;
         t->part++;
@@ -92,13 +92,13 @@ static void on_written(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
     }
 }
 
-/* A connection that waits for the session stores its own rules. */
+/* Writes the next part, unless another connection waits for the session: that one stores its own rules. */
 static void write_part(struct mqtt_session *s, struct transfer *t)
 {
     const slice rest = slice_from(buf_view(&t->text), (size_t)t->part * t->part_size);
     char name[MQTT_NAME];
     if (rest.len > 0 && !s->abandoned && !s->is_wanted) {
-        mqtt_aside_write(s, name_of(t, name), slice_first(rest, t->part_size), on_written, t);
+        mqtt_side_message_write(s, name_of(t, name), slice_first(rest, t->part_size), on_written, t);
         return;
     }
     s->rule_parts.is_busy = false;
@@ -140,7 +140,7 @@ static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response
     buf_slice(&t->text, answer->message.data);
     const slice text = t->text.failed ? SLICE_EMPTY : buf_view(&t->text);
     if (found && text.len <= QUEUE_RULES_MAX && ++t->part < s->rule_parts.count) {
-        mqtt_aside_load(s, name_of(t, name), on_loaded, t);
+        mqtt_side_message_load(s, name_of(t, name), on_loaded, t);
         return;
     }
     if (t->text.failed || (!found && answer->outcome == MQTT_TRANSIENT)) {
@@ -149,7 +149,7 @@ static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response
                read_rules_are_valid(text)) {
         s->rules = must_text(text.ptr, text.len);
     } else {
-        s->rule_parts = (struct mqtt_rule_parts){.count = 0}; /* The next login stores them again. */
+        s->rule_parts = (struct mqtt_rule_parts){.count = 0}; /* The next login stores the rules again. */
     }
     free_transfer(t);
 }
@@ -160,6 +160,6 @@ bool mqtt_rules_load(struct mqtt_session *s)
     if (s->client != NULL || s->rules != NULL || s->rule_parts.count == 0)
         return false;
     struct transfer *t = must_calloc(1, sizeof *t);
-    mqtt_aside_load(s, name_of(t, name), on_loaded, t);
+    mqtt_side_message_load(s, name_of(t, name), on_loaded, t);
     return true;
 }

@@ -79,7 +79,7 @@ static void add_retained(struct mqtt_session *s, struct mqtt_filter *f, struct m
     mqtt_queue_add_retained(s, f, m);
 }
 
-void mqtt_queue_fetched(struct mqtt_session *s, struct mqtt_filter *f, slice subject)
+void mqtt_queue_value_from_hub(struct mqtt_session *s, struct mqtt_filter *f, slice subject)
 {
     struct mqtt_message *m = mqtt_retained_find(s->account->retained, subject);
     const bool is_due = m != NULL && is_fetched_after(m, f->retained_seq) && is_retained_for(s, f, m);
@@ -96,7 +96,7 @@ void mqtt_queue_retained(struct mqtt_session *s, struct mqtt_filter *f, const ch
     struct mqtt_matches found;
     mqtt_queue_drop_retained(s, f);
     mqtt_retained_match(s->account->retained, f->subject, &found);
-    mqtt_order_omit_held(s, f, &found);
+    mqtt_order_omit_superseded(s, f, &found);
     bool ok = !found.failed && s->queue.retained.count + found.count <= found.total + RETAINED_EXTRA;
     if (from == NULL)
         f->retained_seq = found.last_seq;

@@ -463,8 +463,8 @@ void mqtt_put_stage_domain(const struct mqtt_account *a, struct codec_out *out)
 /* ---- interrupted releases ---- */
 
 /* Returns the offset of the release with this packet id, or the size of the array. */
-static size_t find_interrupted(const struct mqtt_session *s, uint16_t packet_id,
-                               struct mqtt_interrupted *found)
+static size_t find_interrupted_release(const struct mqtt_session *s, uint16_t packet_id,
+                                       struct mqtt_interrupted *found)
 {
     size_t at = 0;
     for (; at < s->interrupted.len; at += sizeof *found) {
@@ -475,18 +475,18 @@ static size_t find_interrupted(const struct mqtt_session *s, uint16_t packet_id,
     return at;
 }
 
-uint32_t mqtt_interrupted_mark(const struct mqtt_session *s, uint16_t packet_id)
+uint32_t mqtt_interrupted_release_hash(const struct mqtt_session *s, uint16_t packet_id)
 {
     struct mqtt_interrupted r = {.mark = 0};
-    return find_interrupted(s, packet_id, &r) < s->interrupted.len ? r.mark : 0;
+    return find_interrupted_release(s, packet_id, &r) < s->interrupted.len ? r.mark : 0;
 }
 
-/* One connection leaves at most a window of them, so the oldest beyond that give way. */
-void mqtt_set_interrupted_mark(struct mqtt_session *s, uint16_t packet_id, uint32_t mark)
+/* One connection leaves at most a window of interrupted releases, so older ones are dropped. */
+void mqtt_set_interrupted_release(struct mqtt_session *s, uint16_t packet_id, uint32_t mark)
 {
     struct byte_buf *all = &s->interrupted;
     struct mqtt_interrupted r = {.mark = 0};
-    size_t at = find_interrupted(s, packet_id, &r);
+    size_t at = find_interrupted_release(s, packet_id, &r);
     if (mark == (at < all->len ? r.mark : 0))
         return;
     if (at == all->len && all->len > MQTT_ACK_WINDOW * sizeof r)

@@ -73,7 +73,7 @@ struct mqtt_feed {
     bool shared;
     /* For a shared feed: how often it has found that another member is deleting the consumer. */
     uint8_t polls;
-    uint8_t copying; /* the messages that copies.c is copying before the feed's deletion */
+    uint8_t copying; /* the number of messages that copies.c is copying before the feed's deletion */
     /* The consumer was lost and is being created again, so `cursor` may refer to an earlier stream. */
     bool was_lost;
     bool requested; /* a request for it is queued or under way */
@@ -86,7 +86,7 @@ struct mqtt_feed {
     uint32_t waiting;       /* its entries in the queue that have no packet id yet */
     uint32_t credit;        /* shared: messages that the open pull request may still bring */
     uint64_t backlog;       /* the messages that the consumer has yet to deliver */
-    uint64_t owed;          /* those of them that precede the waiting retained messages */
+    uint64_t owed;          /* how many of those must be sent before the waiting retained messages */
     uint64_t next_delivery; /* the consumer sequence that is expected */
     uint64_t accepted;      /* the last stream sequence that entered the queue */
     uint64_t cursor;        /* The last stream sequence that left the waiting part of the queue. */
@@ -128,7 +128,7 @@ void mqtt_feed_write_config(const struct mqtt_feed *f, bool brief, struct codec_
 void mqtt_consumer_request(struct mqtt_feed *f);
 /* copies.c: starts to copy some of the unacknowledged messages of a feed that is to be deleted, and calls
  * mqtt_feed_request_ended after that. Returns false, and does nothing, if none is left. */
-bool mqtt_copy_round(struct mqtt_feed *f);
+bool mqtt_copy_unacked_messages(struct mqtt_feed *f);
 /* Ends the feed's request, and starts the next one or a retry. This may free the feed. */
 void mqtt_feed_request_ended(struct mqtt_feed *f, bool ok);
 
@@ -147,7 +147,7 @@ struct mqtt_filter {
     /* The last sequence of the retained stream at the last SUBSCRIBE, or that of a later fetched value. */
     uint64_t retained_seq;
     slice retained_least; /* The least subject of its waiting entries, valid while the record is written. */
-    bool takes_fetched;   /* It gets the values that an edge server fetches while the client is away. */
+    bool takes_fetched;   /* It gets the retained values that the hub sends while the client is away. */
     uint64_t crossed_after,
         /* The retained index's last sequence at the SUBSCRIBE (`crossed_after`), and at the first check after
          * it. Retained values in between may have been missed, and crossing.c sends them. */
@@ -282,10 +282,10 @@ struct mqtt_reading {
      * session may use `fence` in place of its record's sequence. */
     uint64_t refused_at, fence;
     uint64_t passed; /* the highest position of a filter when the reader last stopped */
-    /* What had been received when the floor last rose. */
+    /* What had been received when the ack floor last rose. */
     struct queue_credit received_at_floor;
-    uint64_t pinned_at; /* The floor does not rise until this change, the last new pin, is saved. */
-    uint32_t pins;      /* in the last `open` */
+    uint64_t pinned_at; /* The ack floor waits until this change, a new QUEUES_PIN filter, is saved. */
+    uint32_t pins;      /* the number of QUEUES_PIN filters in the last `open` request */
     uint64_t rules;     /* the hash of the user's read rules at the last `open` */
     bool outdated;      /* the filters have changed since the request was sent */
 };
@@ -322,8 +322,8 @@ const char *mqtt_reader_prepare_open(struct mqtt_session *s, struct queue_spec s
 void mqtt_reader_on_delivery(struct mqtt_session *s, const struct mqtt_delivery *d);
 /* Reports progress and new credit to the queue, if either has changed enough. */
 void mqtt_reader_acknowledge(struct mqtt_session *s);
-/* Pins the messages that the client has skipped for long, so that the queue can release the later ones. Frees
- * the pins that are no longer needed. */
+/* Keeps the messages that the client has left unacknowledged for long by QUEUES_PIN filters, so that the
+ * queue can release the later ones. Removes the filters that are no longer needed. */
 void mqtt_reader_review_pins(struct mqtt_session *s);
 /* Reports that the session is offline. */
 void mqtt_reader_leave(struct mqtt_session *s);
@@ -373,7 +373,7 @@ struct mqtt_order {
     atomic_uint ahead;
     /* The session has messages left to send, which a new live message must not overtake. */
     bool behind;
-    bool subscribes; /* A SUBSCRIBE waits for its SUBACK, which live messages follow too. */
+    bool subscribes; /* A SUBSCRIBE waits for its SUBACK, and live messages must wait for that too. */
     struct mqtt_live *first, *last;
     size_t bytes;
     int64_t progress_at; /* When the session fell behind, or last sent a stored message. */
@@ -384,8 +384,8 @@ struct mqtt_order {
 bool mqtt_order_post(struct mqtt_session *s, const struct mqtt_out *p, slice fetched_for);
 /* Removes from `found`, the retained messages of a new filter, those whose topic has another value among the
  * held live messages. Those follow, and the client must not get an earlier value after a later one. */
-void mqtt_order_omit_held(const struct mqtt_session *s, const struct mqtt_filter *f,
-                          struct mqtt_matches *found);
+void mqtt_order_omit_superseded(const struct mqtt_session *s, const struct mqtt_filter *f,
+                                struct mqtt_matches *found);
 /* Sends the live messages that are due, or frees all after the close. Returns when to call it again at the
  * latest; 0: none waits. */
 int64_t mqtt_order_send(struct mqtt_session *s);
@@ -415,7 +415,7 @@ struct mqtt_entry {
         uint64_t seq;
     } source;
     struct mqtt_filter *filter; /* NULL if the filter has been removed. */
-    /* The feed whose deletion waits for a copy of the message (copies.c), or NULL. It is only compared. */
+    /* The feed whose deletion waits for a copy of the message (copies.c), or NULL. Never dereference it. */
     const struct mqtt_feed *copy_before;
     /* A reference, or NULL if the message must be loaded. Only a retained entry keeps it after it is sent. */
     struct mqtt_message *message;
@@ -435,7 +435,7 @@ struct mqtt_entry {
     /* The client has acknowledged a later packet. `sent_at` is then no earlier than that acknowledgement. */
     bool skipped;
     bool is_gone;  /* the stream does not have its message any more */
-    bool has_copy; /* Its message is to be loaded from a copy (copies.c). */
+    bool has_copy; /* The entry's message is to be loaded from a copy (copies.c). */
 };
 
 struct mqtt_entries {
@@ -463,7 +463,7 @@ struct mqtt_queue {
     int64_t merge_since; /* when the queue began to wait for the feeds that are behind; 0: it does not */
     /* The value of mqtt_session.changes when an entry that the record still lists was last completed. */
     uint64_t outdated;
-    /* The retained messages follow the stored ones up to this sequence, and those that are still owed. */
+    /* Retained messages wait for the stored ones up to `retained_after`, and `owed` more from consumers. */
     uint64_t retained_after, owed;
     /* These belong to pace.c. */
     int64_t acked_at, sent_at; /* when the client last acknowledged a packet, and was last sent a message */
@@ -482,7 +482,7 @@ void mqtt_queue_retained(struct mqtt_session *s, struct mqtt_filter *f, const ch
 void mqtt_queue_add_retained(struct mqtt_session *s, struct mqtt_filter *f, struct mqtt_message *m);
 /* Queues the value on this subject that has come from the hub after the filter's SUBACK, unless it has been
  * replaced. */
-void mqtt_queue_fetched(struct mqtt_session *s, struct mqtt_filter *f, slice subject);
+void mqtt_queue_value_from_hub(struct mqtt_session *s, struct mqtt_filter *f, slice subject);
 /* Drops the filter's retained messages that are still waiting. */
 void mqtt_queue_drop_retained(struct mqtt_session *s, struct mqtt_filter *f);
 /* Adds a copy of an entry from the record; `subject` is that of a retained one. Returns false if its packet
@@ -575,7 +575,7 @@ struct mqtt_lifecycle {
     int64_t will_due;
     /* The record has a will. In an open session, it means that the record may have one. */
     bool has_will;
-    /* Digests of the last user and of its subscribe lists. The first is 0 if that user is unknown. */
+    /* Digests of the last user and of its subscribe lists. `user` is 0 if that user is unknown. */
     uint64_t user, reader;
     enum mqtt_form form; /* The form that the record had when it was read. */
 };
@@ -626,7 +626,7 @@ struct mqtt_session {
     bool saving, save_again, save_required;
     struct mqtt_lifecycle lifecycle;
     uint64_t seq;        /* The record's sequence in $MQTT_sess, or 0 if there is no record. */
-    uint64_t former_seq; /* that of a record under an earlier domain, which the login replaces; or 0 */
+    uint64_t former_seq; /* the sequence of its record under an earlier domain, to be replaced; or 0 */
     int64_t owned_at;    /* a time at which no other server had taken the session; monotonic */
     int64_t saved_at;    /* when the record was last saved; monotonic */
     uint64_t remote_seq; /* The sequence of the newest record that another server is known to have written. */
@@ -640,7 +640,7 @@ struct mqtt_session {
     struct mqtt_feed *reader, *pubrel, *shared, *strays;
     char *rules; /* The read rules of the last user if a filter is restricted, or NULL. */
     struct mqtt_rule_parts {
-        uint64_t digest, count; /* of the rules that are stored as side messages (rules.c); 0: none are */
+        uint64_t digest, count; /* of the rules stored in parts beside the record (rules.c); 0: none */
         uint64_t attempted;     /* the digest of the rules that this connection has last begun to store */
         bool is_busy;
     } rule_parts;
@@ -690,7 +690,7 @@ bool mqtt_request_next_record(struct mqtt_account *a, struct net_loop *l, uint64
 /* Returns the request for the record with this hash. Its body is in `room`. */
 struct mqtt_request mqtt_record_get(const struct mqtt_account *a, const char *hash,
                                     char room[MQTT_RECORD_GET]);
-/* Likewise, for a record from before a change of the domain: under any domain, or under none. */
+/* Writes the request for a record from before a change of the domain: under any domain, or under none. */
 struct mqtt_request mqtt_former_record_get(const char *hash, bool has_domain, char room[MQTT_RECORD_GET]);
 /* Checks the response to mqtt_record_get for a bound session. Returns MQTT_DONE if no other server has
  * written or deleted the record, MQTT_CONFLICT if one has, and MQTT_TRANSIENT if the response does not show
@@ -732,23 +732,23 @@ slice mqtt_record_subject(const struct mqtt_account *a, const char *last, char o
 void mqtt_put_stage_prefix(const struct mqtt_session *s, struct codec_out *out);
 
 /* Appends the header line that keeps a staged message out of the streams of other domains, which its subject
- * reaches too. It would never be deleted there. */
+ * reaches too. Those streams would never delete it. */
 void mqtt_put_stage_domain(const struct mqtt_account *a, struct codec_out *out);
 
 /* aside.c: a *side message* holds what does not fit into the record. It lies among the session's staged
  * messages, under a name that is no packet id, and so is purged with them when the session ends. These are
  * like mqtt_session_request. A write is a conflict if the name is taken. */
-void mqtt_aside_write(struct mqtt_session *s, const char *name, slice body, mqtt_session_reply_fn *fn,
-                      void *ctx);
-void mqtt_aside_load(struct mqtt_session *s, const char *name, mqtt_session_reply_fn *fn, void *ctx);
-void mqtt_aside_delete(struct mqtt_session *s, const char *name, mqtt_session_reply_fn *fn, void *ctx);
+void mqtt_side_message_write(struct mqtt_session *s, const char *name, slice body, mqtt_session_reply_fn *fn,
+                             void *ctx);
+void mqtt_side_message_load(struct mqtt_session *s, const char *name, mqtt_session_reply_fn *fn, void *ctx);
+void mqtt_side_message_delete(struct mqtt_session *s, const char *name, mqtt_session_reply_fn *fn, void *ctx);
 
 /* rules.c: returns whether the record has room for s->rules. */
 bool mqtt_rules_fit_record(const struct mqtt_session *s);
 /* Starts to store the rules of a connected session as side messages, if they need that. */
 void mqtt_rules_save(struct mqtt_session *s);
-/* Starts to load them into a session without a client. Returns whether the next step waits for that. It must
- * check `abandoned`. */
+/* Starts to load the stored rules into a session without a client. Returns whether the session's next step
+ * waits for that. That step must check `abandoned`. */
 bool mqtt_rules_load(struct mqtt_session *s);
 
 /* A release of a QoS 2 message that has failed after the sessions and subscribers got the message. The record
@@ -757,10 +757,10 @@ struct mqtt_interrupted {
     uint32_t packet_id;
     uint32_t mark; /* a hash of the message's ID, and never 0 */
 };
-/* Returns the mark of the interrupted release with this packet id, or 0. */
-uint32_t mqtt_interrupted_mark(const struct mqtt_session *s, uint16_t packet_id);
-/* Replaces that mark, or removes it with 0. After an allocation failure only the ID shows the repeat. */
-void mqtt_set_interrupted_mark(struct mqtt_session *s, uint16_t packet_id, uint32_t mark);
+/* Returns the hash of the message ID of the interrupted release with this packet id, or 0. */
+uint32_t mqtt_interrupted_release_hash(const struct mqtt_session *s, uint16_t packet_id);
+/* Records such a hash, or removes it with 0. On allocation failure only the ID shows a repeat. */
+void mqtt_set_interrupted_release(struct mqtt_session *s, uint16_t packet_id, uint32_t mark);
 
 /* convert.c: gives a loaded session the feeds that its filters lack, before its record is saved. */
 void mqtt_session_prepare(struct mqtt_session *s);
@@ -847,8 +847,8 @@ bool mqtt_link_open(struct mqtt_account *a, struct epoch_reader *r);
 bool mqtt_link_learn(struct mqtt_account *a, const struct mqtt_js_response *info);
 /* Writes the subject of a request and returns it. It is empty if no address is known. */
 slice mqtt_link_subject(const struct mqtt_account *a, const char *verb, char out[MQTT_NAME]);
-/* [loop] Returns the verb for this body of `open`. If a leaf connection would drop it, this sends all its
- * parts but the last, which replaces the body. */
+/* [loop] Returns the verb with which to send this body of an `open` request. If it is too large for a leaf
+ * connection, this sends all its parts but the last, which replaces the body. */
 const char *mqtt_link_split(struct mqtt_account *a, struct net_loop *l, struct byte_buf *body);
 /* [loop] Sends an ack, which may be lost. */
 void mqtt_link_ack(struct mqtt_account *a, struct net_loop *l, const struct queue_ack *ack);
@@ -905,7 +905,7 @@ struct login_record_check mqtt_will_check(const struct mqtt_account *a, const st
 /* Asks the server that has stored the session's will whether its user may still publish it. The next step
  * waits for the will's `site_verdict`. */
 void mqtt_will_request_check(struct mqtt_session *s);
-/* [loop] Returns the reply to the body of such a request, as a static text. */
+/* [loop] Returns the reply to a request from mqtt_will_request_check, as a static text. */
 slice mqtt_will_serve_check(const struct mqtt_account *a, slice request);
 /* Returns whether a record can hold the will. Without `h`, any size counts as fitting. */
 bool mqtt_will_is_storable(const struct mqtt_host *h, const struct mqtt_will *w);

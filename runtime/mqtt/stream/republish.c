@@ -20,8 +20,8 @@
 #include <stdio.h>
 
 #define RECORD_INTERVAL (NS_PER_SECOND / 10)
-/* The relay retries a copy by itself (mqtt/publish/relay.h), so a pass is needed only if that has given up.
- */
+/* The relay retries a copy by itself (mqtt/publish/relay.h), so the stream resends copies only at this
+ * interval, in case the relay has given up. */
 #define PASS_INTERVAL (30 * NS_PER_SECOND)
 #define READ_PAUSE    (NS_PER_SECOND / 100)
 #define STEP_TIMEOUT  NS_PER_SECOND
@@ -49,8 +49,8 @@ static bool has_waiting_publisher(const struct incoming *d)
 }
 
 /* Gives the sink the copy of `m`, which has a QoS and is republished to `to`, once `mark` is durable. With
- * `is_repeat` the copy has MQTT_SINCE. It has an ID only if it can come again: if the message has one, or the
- * fact covers it. That takes the place of the message's own, which another stream may see too. */
+ * `is_repeat` the copy has MQTT_SINCE. It has an ID only if the message has one, or FACT_UNCOPIED covers it.
+ * That ID replaces the message's own, which another stream may see too. */
 static void send_copy(struct stream *s, slice to, slice reply, const struct store_msg *m, uint64_t mark,
                       bool is_repeat)
 {
@@ -85,7 +85,8 @@ static void send_copy(struct stream *s, slice to, slice reply, const struct stor
         codec_out_put(out, SLICE_LIT("\r\n"));
     }
     codec_headers_end(out);
-    if (!codec_out_ok(out)) /* Without a reply, the message or its copy is repeated. */
+    /* After an allocation failure the sender gets no reply, and repeats the message or its copy. */
+    if (!codec_out_ok(out))
         return;
     reply_republish(
         s,
@@ -115,7 +116,7 @@ void mqtt_copies_free(struct stream *s)
     s->mqtt.copies = (struct mqtt_copies){0};
 }
 
-/* Takes over the fact of an earlier leader or run. Returns false if the stream cannot use it now. */
+/* Loads the FACT_UNCOPIED of an earlier leader or server run. Returns false if that fails for now. */
 static bool load(struct stream *s)
 {
     struct mqtt_copies *c = &s->mqtt.copies;
@@ -153,7 +154,7 @@ static bool needs_copy(const struct incoming *d)
            transform_matches(d->s->mappings.republish, d->subject);
 }
 
-/* Without the fact, the copy is retried only from memory. */
+/* If FACT_UNCOPIED cannot be recorded, the copy is retried only from memory. */
 void mqtt_copies_prepare(const struct incoming *d)
 {
     struct stream *s = d->s;
@@ -226,8 +227,8 @@ static bool send_again(struct stream *s, uint64_t seq, int64_t now, size_t *byte
     return true;
 }
 
-/* A pass leaves out the copies that are younger than the end of the last one. */
-static void continue_pass(struct stream *s, int64_t now)
+/* Resends unconfirmed copies, except those that were first sent after the end of the previous pass. */
+static void continue_resending(struct stream *s, int64_t now)
 {
     struct mqtt_copies *c = &s->mqtt.copies;
     uint64_t seq, last;
@@ -249,8 +250,8 @@ static void continue_pass(struct stream *s, int64_t now)
     c->send_at = now + (c->awaited > 0 ? STEP_TIMEOUT : 0);
 }
 
-/* A message in flight relies on the fact, so that stays for it. */
-static uint64_t first_uncopied(const struct stream *s)
+/* Returns the value for FACT_UNCOPIED. A message in flight relies on that fact, so it stays for it. */
+static uint64_t first_seq_without_copy(const struct stream *s)
 {
     uint64_t first, last;
     return seqset_next_run(&s->mqtt.copies.unconfirmed, 0, &first, &last) ? first
@@ -264,18 +265,18 @@ int64_t mqtt_copies_turn(struct stream *s, int64_t now)
     if (!load(s) || c->from == 0)
         return STORE_TIME_NONE;
     if (now >= c->send_at)
-        continue_pass(s, now);
-    if (now >= c->record_at && first_uncopied(s) != c->from) {
-        record(s, first_uncopied(s));
+        continue_resending(s, now);
+    if (now >= c->record_at && first_seq_without_copy(s) != c->from) {
+        record(s, first_seq_without_copy(s));
         c->record_at = now + RECORD_INTERVAL;
     }
-    return first_uncopied(s) != c->from ? sooner(c->record_at, c->send_at)
-           : c->from != 0               ? c->send_at
-                                        : STORE_TIME_NONE;
+    return first_seq_without_copy(s) != c->from ? sooner(c->record_at, c->send_at)
+           : c->from != 0                       ? c->send_at
+                                                : STORE_TIME_NONE;
 }
 
 void mqtt_copies_close(struct stream *s)
 {
     if (!is_replicated(s) && s->mqtt.copies.from != 0 && load(s))
-        record(s, first_uncopied(s));
+        record(s, first_seq_without_copy(s));
 }

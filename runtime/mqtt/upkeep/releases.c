@@ -71,7 +71,7 @@ static bool load(struct sweep *s, const char *body, bool (*step)(struct sweep *,
 
 static bool on_message(struct sweep *s, struct mqtt_js_response *answer);
 
-/* Goes on after a step, unless that has failed. */
+/* Loads the sweep's next message, unless the last step has failed. */
 static bool next_message(struct sweep *s, struct mqtt_js_response *answer)
 {
     char body[2 * MQTT_NAME];
@@ -94,18 +94,18 @@ static bool write_mark(struct sweep *s, bool lacks_copy)
     if (line[0] != '\0' || lacks_copy)
         snprintf(hdr, sizeof hdr, "NATS/1.0\r\n%s%s\r\n", line, lacks_copy ? MQTT_UNCOPIED ":1\r\n" : "");
     const struct mqtt_request q = {.kind = "MS",
-                                   .subject = mqtt_mark_subject(staged, &subject),
+                                   .subject = mqtt_release_mark_subject(staged, &subject),
                                    .hdr = slice_str(hdr),
                                    .body = mqtt_release_id(s->account, staged, id)};
     return send_step(s, q, next_message);
 }
 
-static bool on_mapped_id(struct sweep *s, struct mqtt_js_response *answer)
+static bool on_mapped_copy_id_reply(struct sweep *s, struct mqtt_js_response *answer)
 {
     return !answer->has_error && write_mark(s, !answer->duplicate);
 }
 
-static bool on_id(struct sweep *s, struct mqtt_js_response *answer)
+static bool on_message_id_reply(struct sweep *s, struct mqtt_js_response *answer)
 {
     char id[MQTT_RECORD_SUBJECT], mapped[sizeof "mapped-" + MQTT_RECORD_SUBJECT];
     if (!answer->duplicate)
@@ -114,7 +114,7 @@ static bool on_id(struct sweep *s, struct mqtt_js_response *answer)
         return write_mark(s, false);
     mqtt_release_id(s->account, &s->current.message, id);
     snprintf(mapped, sizeof mapped, "mapped-%s", id);
-    return ask_leader(s, slice_str(mapped), on_mapped_id);
+    return ask_leader(s, slice_str(mapped), on_mapped_copy_id_reply);
 }
 
 static bool on_marked_message(struct sweep *s, struct mqtt_js_response *answer)
@@ -160,7 +160,7 @@ static bool on_message(struct sweep *s, struct mqtt_js_response *answer)
     slice rest = answer->message.subject;
     const slice number = take_last_number(&rest);
     if (take_last_byte(&rest, '.'))
-        return ask_leader(s, mqtt_release_id(s->account, &answer->message, text), on_id);
+        return ask_leader(s, mqtt_release_id(s->account, &answer->message, text), on_message_id_reply);
     const bool is_mark = number.len > 0 && number.len <= DIGITS_MAX && number.ptr[0] != '0' &&
                          take_last_byte(&rest, '-') && take_last_number(&rest).len > 0 &&
                          take_last_byte(&rest, '.');
@@ -174,8 +174,8 @@ static bool on_staged_info(struct sweep *s, struct mqtt_js_response *answer)
     return answer->has_state && next_message(s, answer);
 }
 
-/* A stream that ends before the covered sequence has been replaced. */
-static bool on_ids(struct sweep *s, struct mqtt_js_response *answer)
+/* If $MQTT_msgs ends before the sequence that earlier sweeps have covered, it has been replaced. */
+static bool on_message_ids_reply(struct sweep *s, struct mqtt_js_response *answer)
 {
     const struct mqtt_request q = {.kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO.$MQTT_qos2in")};
     s->ids_end = answer->newest;
@@ -184,7 +184,7 @@ static bool on_ids(struct sweep *s, struct mqtt_js_response *answer)
     return !answer->has_error && answer->seq > s->account->marking.covered && send_step(s, q, on_staged_info);
 }
 
-void mqtt_mark_releases(struct mqtt_account *a, struct net_loop *l)
+void mqtt_mark_interrupted_releases(struct mqtt_account *a, struct net_loop *l)
 {
     const bool is_due = l->now >= a->marking.next_at && (!a->host->alone || a->had_staged || a->stages);
     if (!is_due || !mqtt_link_is_known(a))
@@ -192,6 +192,6 @@ void mqtt_mark_releases(struct mqtt_account *a, struct net_loop *l)
     struct sweep *s = must_malloc(sizeof *s);
     *s = (struct sweep){.account = a, .loop = l};
     a->marking.next_at = INT64_MAX;
-    if (!ask_leader(s, SLICE_EMPTY, on_ids))
+    if (!ask_leader(s, SLICE_EMPTY, on_message_ids_reply))
         end_sweep(s);
 }

@@ -479,13 +479,13 @@ static enum store_rc fs_close(struct store *s, int64_t)
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     struct file_store *fs = fs_of(s);
     /* Unless the server stops, the store also leaves the journal, which its next opener would not read. */
-    enum store_rc rc = fs->failed != STORE_OK ? fs->failed
-                       : fs_shares_stop(fs)   ? fs_sync_now(s)
-                                              : fs_settle(fs);
+    enum store_rc rc = fs->failed != STORE_OK         ? fs->failed
+                       : fs_leaves_fsyncs_to_stop(fs) ? fs_sync_now(s)
+                                                      : fs_settle(fs);
     notes_sync_later(fs);
     /* This returns the reserved space. It changes the block's mtime, which must not be after index.db's. */
     struct block *b = last_block(fs);
-    const uint64_t kept = fs_shares_stop(fs) ? RESERVE_KEPT : 0;
+    const uint64_t kept = fs_leaves_fsyncs_to_stop(fs) ? RESERVE_KEPT : 0;
     if (rc == STORE_OK && b->file != NULL && b->reserved > b->raw + kept)
         storage_file_truncate(b->file, b->raw);
     if (rc == STORE_OK)

@@ -249,7 +249,7 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
         return fs->failed;
     uint64_t written = fs->written;
     fs_age_searches(fs, now);
-    doubt_renew_rest(fs);
+    doubt_copy_remaining_blocks(fs);
     fs_probe_disk(fs);
     inherited_maintain(fs);
     enum store_rc rc = fs_renew_suspects(fs);

@@ -20,7 +20,7 @@ struct seqset {
 void seqset_free(struct seqset *);  /* leaves an empty set */
 void seqset_clear(struct seqset *); /* the same */
 
-/* Inserting what is there is fine. A range is empty if first > last. */
+/* A sequence may be in the set already. A range is empty if first > last. */
 void seqset_insert(struct seqset *, uint64_t seq);
 void seqset_insert_range(struct seqset *, uint64_t first, uint64_t last);
 /* true when it was there. */
@@ -32,11 +32,10 @@ bool seqset_has(const struct seqset *, uint64_t seq);
 /* 0 when empty. */
 uint64_t seqset_min(const struct seqset *);
 uint64_t seqset_max(const struct seqset *);
-/* The first run of members at or above `from`: false when there is none. */
+/* The first range of members at or above `from`: false when there is none. */
 bool seqset_next_run(const struct seqset *, uint64_t from, uint64_t *first, uint64_t *last);
 /* The first sequence >= from that is not a member. */
 uint64_t seqset_next_gap(const struct seqset *, uint64_t from);
-/* Adds all members of `from`. */
 void seqset_union(struct seqset *, const struct seqset *from);
 /* The same for its members in first..last that are also in `mask`, if that is not NULL. */
 void seqset_union_part(struct seqset *, const struct seqset *from, uint64_t first, uint64_t last,

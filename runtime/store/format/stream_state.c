@@ -1,8 +1,8 @@
 #include "store/format/stream_state.h"
 
-#define MAGIC     42
-#define RUN_MAGIC 33
-#define SET_MAGIC 22
+#define MAGIC       42
+#define RANGE_MAGIC 33
+#define SET_MAGIC   22
 
 void stream_state_put_head(struct byte_buf *b, const struct stream_state_head *h)
 {
@@ -18,7 +18,7 @@ void stream_state_put_head(struct byte_buf *b, const struct stream_state_head *h
 
 void stream_state_put_run(struct byte_buf *b, uint64_t first, uint64_t count)
 {
-    buf_u8(b, RUN_MAGIC);
+    buf_u8(b, RANGE_MAGIC);
     buf_uv(b, first);
     buf_uv(b, count);
 }
@@ -62,7 +62,7 @@ bool stream_state_get_block(struct byte_reader *r, uint64_t *first, uint64_t *co
     *count = 0;
     if (*r->p == SET_MAGIC)
         return seqset_decode(set, r);
-    if (take_u8(r) != RUN_MAGIC) {
+    if (take_u8(r) != RANGE_MAGIC) {
         r->bad = true;
         return false;
     }

@@ -1,7 +1,7 @@
 /* stream_state.h: the replicated state of a stream: body of its raft snapshots (spec/storage.md section 17).
  *
- * Head, then for each deleted range a block: a run (first, count) or a sequence set. Version 1 is written, 1
- * and 2 are read (the sources that version 2 carries are handed to a callback). */
+ * Head, then for each deleted range a block: a range (first, count) or a sequence set. Version 1 is written,
+ * 1 and 2 are read (the sources that version 2 carries are handed to a callback). */
 #ifndef STORE_FORMAT_STREAM_STATE_H
 #define STORE_FORMAT_STREAM_STATE_H
 
@@ -26,8 +26,8 @@ typedef void (*stream_state_source_fn)(void *ctx, slice name, uint64_t seq, slic
 bool stream_state_get_head(slice bytes, struct stream_state_head *, slice *blocks, stream_state_source_fn,
                            void *ctx);
 
-/* The next delete block: a run with *count > 0, or else a set (which the caller frees). false at the end, and
- * r->bad when something malformed follows. */
+/* The next delete block: a range with *count > 0, or else a set (which the caller frees). false at the end,
+ * and r->bad when something malformed follows. */
 bool stream_state_get_block(struct byte_reader *r, uint64_t *first, uint64_t *count, struct seqset *);
 
 #endif

@@ -1,4 +1,4 @@
-/* summary.h: the summary of a run of records, such as a sealed block.
+/* summary.h: the summary of a range of records, such as a sealed block.
  *
  * A summary describes the records as they were written. It knows nothing of later removals, so it never
  * changes. docs/internals/file-formats.md has its bytes:

@@ -36,7 +36,7 @@ struct summary_builder {
     struct list lists[SUMMARY_LISTS];
     uint64_t last_msg;
     int64_t last_msg_ts;
-    uint64_t run_first, run_end; /* adjacent tombstones that are not in their list yet */
+    uint64_t range_first, range_end; /* adjacent tombstones that are not in their list yet */
 };
 
 static struct message *messages_of(const struct summary_builder *b)
@@ -196,10 +196,10 @@ static bool add_message(struct summary_builder *b, const struct record *r, struc
     return link_message(b, r, notes, number);
 }
 
-static void end_tombstone_run(struct summary_builder *b)
+static void end_tombstone_range(struct summary_builder *b)
 {
-    if (b->run_end > b->run_first)
-        summary_add_pair(b, SUMMARY_TOMBSTONES, b->run_first, b->run_end - 1);
+    if (b->range_end > b->range_first)
+        summary_add_pair(b, SUMMARY_TOMBSTONES, b->range_first, b->range_end - 1);
 }
 
 __attribute__((noinline)) static void add_tombstone(struct summary_builder *b, const struct record *r,
@@ -215,11 +215,11 @@ __attribute__((noinline)) static void add_tombstone(struct summary_builder *b, c
         t->tomb_max = r->seq;
     if (is_floor && r->seq > t->floor)
         t->floor = r->seq;
-    if (r->seq != b->run_end) {
-        end_tombstone_run(b);
-        b->run_first = r->seq;
+    if (r->seq != b->range_end) {
+        end_tombstone_range(b);
+        b->range_first = r->seq;
     }
-    b->run_end = r->seq + 1;
+    b->range_end = r->seq + 1;
 }
 
 bool summary_add(struct summary_builder *b, const struct record *r, struct summary_notes notes,
@@ -408,7 +408,7 @@ static bool put_pages(struct encoder *e, struct summary_builder *b, size_t page_
 
 static bool put_body(struct encoder *e, struct summary_builder *b, size_t page_size)
 {
-    end_tombstone_run(b);
+    end_tombstone_range(b);
     if (b->last_msg < b->totals.last)
         summary_add_pair(b, SUMMARY_GAPS, b->last_msg + 1, b->totals.last);
     for (size_t i = 0; i < SUMMARY_LISTS; i++) {

@@ -63,7 +63,7 @@ static struct connection {
     char *inbox;
     char *repeated; /* The subject of connection_repeat, or NULL. */
     int64_t repeat_at, repeat_interval;
-    char *account; /* from the INFO after the login, or NULL */
+    char *account; /* the user's account, from the INFO after the login; or NULL */
     /* The inbox prefix that the server has named in the INFO after the login. */
     char named_prefix[PREFIX_MAX + 1];
     unsigned long long inboxes;

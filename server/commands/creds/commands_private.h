@@ -61,11 +61,11 @@ struct call {
 /* ---- call.c ---- */
 
 const char *option_name(int id);
-void call_only(const struct call *c, int from, int to);
+void call_allow_only_options(const struct call *c, int from, int to);
 /* Returns the last use of an option, or NULL. */
 const struct given *call_option(const struct call *c, int id);
 /* Ends the program if the option `id` is given without the option `one` or the option `other`. */
-void call_needs(const struct call *c, int id, int one, int other);
+void call_option_needs_either(const struct call *c, int id, int one, int other);
 const char *call_operand(const struct call *c, int i, const char *what);
 /* Returns the value of a limit option as a JSON number. Limits in bytes accept the units of the configuration
  * file, as in 1G or 512MB. */

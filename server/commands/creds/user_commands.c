@@ -55,7 +55,7 @@ slice with_tag(slice nats, const char *tag)
     /* The tag's name, with the colon if the tag has one. */
     const slice name = slice_make(tag, strcspn(tag, ":") + 1);
     slice tags = SLICE_EMPTY, subject = SLICE_EMPTY;
-    /* An account has one of these for each subject, and the name alone removes them all. */
+    /* An account has one stamp tag for each subject, and the bare name removes them all. */
     const bool stamps = stamp_tag_read(slice_str(tag), &subject), adds = subject.len > 0;
     for (struct json_walk w = json_walk_of(json_member(nats, "tags")); json_next(&w);) {
         slice old = json_get_text(w.value, "");
@@ -178,7 +178,7 @@ void make_user(const struct call *c, const char *account, const char *user)
 
 void run_renew(const struct call *c)
 {
-    call_only(c, OPT_EXPIRES, OPT_EXPIRES);
+    call_allow_only_options(c, OPT_EXPIRES, OPT_EXPIRES);
     renew_user(checked_name("an account", call_operand(c, 0, "the account")),
                checked_name("a user", call_operand(c, 1, "the user's name")),
                c->count > 0 ? lifetime(call_option(c, OPT_EXPIRES)) : 0);
@@ -186,8 +186,8 @@ void run_renew(const struct call *c)
 
 void run_user(const struct call *c)
 {
-    call_only(c, OPT_TAG, OPT_BEARER);
-    call_needs(c, OPT_RESPONSE_TTL, OPT_ALLOW_RESPONSES, 0);
+    call_allow_only_options(c, OPT_TAG, OPT_BEARER);
+    call_option_needs_either(c, OPT_RESPONSE_TTL, OPT_ALLOW_RESPONSES, 0);
     make_user(c, checked_name("an account", call_operand(c, 0, "the account")),
               checked_name("a user", call_operand(c, 1, "the user's name")));
 }

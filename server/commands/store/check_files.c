@@ -81,25 +81,25 @@ static bool block_plain(struct check *c, uint32_t index, const char *name, struc
     return rc == STORE_OK;
 }
 
-struct journaled_run {
+struct journaled_extent {
     uint32_t block;
     uint64_t end;
 };
 
-static int extend_run(void *ctx, const struct journal_entry *e)
+static int grow_extent(void *ctx, const struct journal_entry *e)
 {
-    struct journaled_run *run = ctx;
-    if (e->block == run->block && e->offset <= run->end && e->offset + e->bytes.len > run->end)
-        run->end = e->offset + e->bytes.len;
+    struct journaled_extent *extent = ctx;
+    if (e->block == extent->block && e->offset <= extent->end && e->offset + e->bytes.len > extent->end)
+        extent->end = e->offset + e->bytes.len;
     return 0;
 }
 
 /* A power cut leaves gaps in the blocks whose writes were fsynced only in the journal. */
 static bool is_in_journal(const struct check *c, uint32_t block, const struct damage *d)
 {
-    struct journaled_run run = {block, d->at};
-    return storage_claims(c->tree->host.port, c->stream->dir, extend_run, &run) == 0 &&
-           run.end >= d->at + d->len;
+    struct journaled_extent extent = {block, d->at};
+    return storage_claims(c->tree->host.port, c->stream->dir, grow_extent, &extent) == 0 &&
+           extent.end >= d->at + d->len;
 }
 
 static void add_damage(struct check *c, const char *name, uint32_t block, const struct damage *d)
@@ -393,7 +393,7 @@ static void check_side_file(struct check *c, const char *path, const char *shown
     if (rc == STORE_OK) {
         c->bytes += file.len;
         const struct store_keys keys = {.key = c->tree->opt->key, .prev_key = c->tree->opt->prev_key};
-        /* A file that does not open is empty, and so is reported below. */
+        /* A file that cannot be decrypted is left empty, and so is reported below. */
         (void)index_unseal(&keys, &file);
         enum side_fault fault = side_open(&r, buf_view(&file));
         while (fault == SIDE_GOOD)

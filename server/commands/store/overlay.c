@@ -68,7 +68,7 @@ static void clear_entry(struct overlay *o, struct entry *e)
     e->alias = NULL;
 }
 
-/* The entry at the path, made when there is none. */
+/* Returns the entry at the path, and creates it if there is none. */
 static struct entry *put(struct overlay *o, const char *path, enum entry_kind kind)
 {
     struct entry *e = find(o, path);

@@ -27,7 +27,7 @@
 #define TREE_DEPTH_MAX  12
 #define UNFINISHED_ROOT "jetstream.unfinished"
 
-struct salvage_run {
+struct salvage_state {
     struct tool *tool;
     struct tree *tree;
     struct disk *disk;        /* the real one */
@@ -105,7 +105,7 @@ static bool make_meta(struct opened *o)
 
 /* Sets the keys of an encrypted stream whose metadata does not open, and removes that metadata from the
  * overlay. Each block and each consumer has a key file of its own. Returns false without a key. */
-static bool drop_sealed_metadata(struct salvage_run *r, struct opened *o, const char *key_path,
+static bool drop_sealed_metadata(struct salvage_state *r, struct opened *o, const char *key_path,
                                  uint64_t key_size)
 {
     const struct tree_options *opt = r->tree->opt;
@@ -121,7 +121,7 @@ static bool drop_sealed_metadata(struct salvage_run *r, struct opened *o, const 
 }
 
 /* Opens a stream whose metadata is damaged: by what meta.inf says all the same, or without it. */
-static bool open_anyhow(struct salvage_run *r, const struct tree_stream *s, struct opened *o,
+static bool open_anyhow(struct salvage_state *r, const struct tree_stream *s, struct opened *o,
                         struct tool_lines *lines)
 {
     char path[DISK_PATH_MAX], why[CODEC_JSON_ERROR_MAX];
@@ -170,7 +170,7 @@ static bool open_anyhow(struct salvage_run *r, const struct tree_stream *s, stru
 
 /* Takes the result of a write to the copy, and returns it. A failure of the disk ends the repair, because the
  * copy would lack data that the original has intact. */
-static enum store_rc note_write(struct salvage_run *r, enum store_rc rc)
+static enum store_rc note_write(struct salvage_state *r, enum store_rc rc)
 {
     r->tool->write_failed |= files_trouble(rc) || rc == STORE_WRITE_FAILED;
     return rc;
@@ -195,7 +195,7 @@ static enum store_rc copy_message(struct store *to, const struct store_msg *m, u
 }
 
 /* The disk does not give what lies from here on. */
-static void tell_unread(struct salvage_run *r, const struct tree_stream *s, uint64_t from, enum store_rc rc)
+static void tell_unread(struct salvage_state *r, const struct tree_stream *s, uint64_t from, enum store_rc rc)
 {
     char text[128];
     snprintf(text, sizeof text, "messages from %llu on are not salvaged: %s", (unsigned long long)from,
@@ -203,7 +203,7 @@ static void tell_unread(struct salvage_run *r, const struct tree_stream *s, uint
     tool_damage(r->tool, s, text);
 }
 
-static enum store_rc copy_messages(struct salvage_run *r, struct opened *o, struct store *to)
+static enum store_rc copy_messages(struct salvage_state *r, struct opened *o, struct store *to)
 {
     struct store_msg batch[64];
     struct store_state st;
@@ -238,13 +238,13 @@ static enum store_rc copy_messages(struct salvage_run *r, struct opened *o, stru
 }
 
 /* The copy of an account outside the store directory could overwrite its original. */
-static bool target_dir(const struct salvage_run *r, const struct tree_stream *s, char out[DISK_PATH_MAX])
+static bool target_dir(const struct salvage_state *r, const struct tree_stream *s, char out[DISK_PATH_MAX])
 {
     int n = snprintf(out, DISK_PATH_MAX, "%s/%s/streams/%s", r->root, s->account, s->name);
     return n > 0 && n < DISK_PATH_MAX && !account_dir_is_outside(slice_str(s->account));
 }
 
-static enum store_rc copy_consumer(struct salvage_run *r, struct opened *o, const char *dir,
+static enum store_rc copy_consumer(struct salvage_state *r, struct opened *o, const char *dir,
                                    struct tree_consumer *c)
 {
     char obs[DISK_PATH_MAX], path[DISK_PATH_MAX], why[64];
@@ -268,7 +268,7 @@ static enum store_rc copy_consumer(struct salvage_run *r, struct opened *o, cons
     return rc;
 }
 
-static void copy_consumers(struct salvage_run *r, struct opened *o, const char *dir)
+static void copy_consumers(struct salvage_state *r, struct opened *o, const char *dir)
 {
     struct tree_consumer *list;
     size_t count;
@@ -287,7 +287,7 @@ static void copy_consumers(struct salvage_run *r, struct opened *o, const char *
 }
 
 /* Copies a file as it is. An absent file is no failure. */
-static enum store_rc copy_file(struct salvage_run *r, const char *from_dir, const char *to_dir,
+static enum store_rc copy_file(struct salvage_state *r, const char *from_dir, const char *to_dir,
                                const char *name)
 {
     char from[DISK_PATH_MAX], to[DISK_PATH_MAX];
@@ -304,7 +304,7 @@ static enum store_rc copy_file(struct salvage_run *r, const char *from_dir, cons
     return absent ? STORE_OK : rc;
 }
 
-static enum store_rc copy_history(struct salvage_run *r, const char *from_dir, const char *to_dir)
+static enum store_rc copy_history(struct salvage_state *r, const char *from_dir, const char *to_dir)
 {
     struct files_list list = {0};
     enum store_rc rc = files_list_dir(r->tree->disk, from_dir, &list);
@@ -318,7 +318,7 @@ static enum store_rc copy_history(struct salvage_run *r, const char *from_dir, c
 }
 
 /* A damaged manifest is copied too. Without the file the stream would start, and lack its older messages. */
-static void copy_manifest(struct salvage_run *r, const struct tree_stream *s, const char *dir)
+static void copy_manifest(struct salvage_state *r, const struct tree_stream *s, const char *dir)
 {
     char text[256];
     enum store_rc rc = copy_file(r, s->dir, dir, TIER_FILE);
@@ -332,7 +332,7 @@ static void copy_manifest(struct salvage_run *r, const struct tree_stream *s, co
     tool_damage(r->tool, s, text);
 }
 
-static enum store_rc copy_stream(struct salvage_run *r, struct opened *o, const char *dir)
+static enum store_rc copy_stream(struct salvage_state *r, struct opened *o, const char *dir)
 {
     struct file_store_options opt = config_options(&o->config, o->meta.encrypted);
     struct store_state st;
@@ -357,7 +357,7 @@ static enum store_rc copy_stream(struct salvage_run *r, struct opened *o, const 
 
 /* Without its index and its list of blocks, a replica takes no gap for a delete before it has asked its
  * peers. */
-static enum store_rc leave_unverified(const struct salvage_run *r, const char *dir)
+static enum store_rc leave_unverified(const struct salvage_state *r, const char *dir)
 {
     static const char *const names[] = {"index.db", INVENTORY_WITNESS};
     char msgs[DISK_PATH_MAX], path[DISK_PATH_MAX];
@@ -373,7 +373,7 @@ static enum store_rc leave_unverified(const struct salvage_run *r, const char *d
 
 /* A member runs a stream with damaged metadata from its assignment, but takes intact metadata that differs
  * for another stream's. So its copy gets the files as they are. */
-static enum store_rc keep_metadata(struct salvage_run *r, const struct tree_stream *s, const char *dir)
+static enum store_rc keep_metadata(struct salvage_state *r, const struct tree_stream *s, const char *dir)
 {
     enum store_rc rc = meta_remove(r->disk, dir);
     if (rc == STORE_OK)
@@ -384,13 +384,13 @@ static enum store_rc keep_metadata(struct salvage_run *r, const struct tree_stre
     return rc;
 }
 
-static void tell_lost(struct salvage_run *r, struct opened *o)
+static void tell_lost(struct salvage_state *r, struct opened *o)
 {
     struct store_lost lost[64];
     size_t count = 0;
     uint64_t bytes = 0;
     char text[128];
-    (void)store_lost_data(o->store, lost, 64, &count, &bytes); /* It only copies a list from memory. */
+    (void)store_lost_data(o->store, lost, 64, &count, &bytes); /* This copy from memory cannot fail. */
     for (size_t i = 0; i < count && i < 64; i++) {
         snprintf(text, sizeof text, "messages %llu to %llu are lost", (unsigned long long)lost[i].first,
                  (unsigned long long)lost[i].last);
@@ -399,7 +399,7 @@ static void tell_lost(struct salvage_run *r, struct opened *o)
     }
 }
 
-static void repair_stream(struct salvage_run *r, const struct tree_stream *s)
+static void repair_stream(struct salvage_state *r, const struct tree_stream *s)
 {
     struct opened o;
     char why[1200] = "", dir[DISK_PATH_MAX], text[1300];
@@ -449,7 +449,7 @@ static bool check(int rc, const char *dir)
 }
 
 /* A copy of a directory that a server is changing would lack messages. tool_open reports other errors. */
-static bool lock_source(struct salvage_run *r, const char *dir)
+static bool lock_source(struct salvage_state *r, const char *dir)
 {
     char root[DISK_PATH_MAX];
     int rc = files_path(root, dir, "jetstream") ? dir_lock_take_to_read(&r->source, disk_posix(), root) : 0;
@@ -458,7 +458,7 @@ static bool lock_source(struct salvage_run *r, const char *dir)
     return rc != -EWOULDBLOCK || check(rc, dir);
 }
 
-static bool start_target(struct salvage_run *r, const char *out_dir)
+static bool start_target(struct salvage_state *r, const char *out_dir)
 {
     char root[DISK_PATH_MAX];
     struct disk_stat st;
@@ -492,7 +492,7 @@ static bool start_target(struct salvage_run *r, const char *out_dir)
 }
 
 /* Gives the complete copy its final name. Each of its files has been synced by its writer. */
-static bool finish_target(const struct salvage_run *r, const char *out_dir)
+static bool finish_target(const struct salvage_state *r, const char *out_dir)
 {
     char root[DISK_PATH_MAX];
     int rc = files_path(root, out_dir, "jetstream") ? disk_unlink(r->disk, root) : -ENAMETOOLONG;
@@ -505,7 +505,7 @@ static bool finish_target(const struct salvage_run *r, const char *out_dir)
 
 /* Without its Raft groups, a member's store would pass for a single server's, and the member would offer the
  * cluster what was deleted while it was down. So the copy records its owner, and what awaits adoption. */
-static bool copy_owner(struct salvage_run *r)
+static bool copy_owner(struct salvage_state *r)
 {
     const struct tool *t = r->tool;
     char from[DISK_PATH_MAX], err[OWNER_ERROR_MAX];
@@ -533,7 +533,7 @@ static bool copy_owner(struct salvage_run *r)
 }
 
 /* Tiered streams would be read-only without this file (tier/place.h). */
-static bool copy_tier_identity(struct salvage_run *r)
+static bool copy_tier_identity(struct salvage_state *r)
 {
     const struct tool *t = r->tool;
     char from[DISK_PATH_MAX], to[DISK_PATH_MAX];
@@ -543,7 +543,7 @@ static bool copy_tier_identity(struct salvage_run *r)
 }
 
 /* Copies a directory as it is, and reports each file that it has to leave out. */
-static void copy_tree(struct salvage_run *r, const char *from, const char *to, unsigned depth)
+static void copy_tree(struct salvage_state *r, const char *from, const char *to, unsigned depth)
 {
     char inner_from[DISK_PATH_MAX], inner_to[DISK_PATH_MAX];
     struct files_list list = {0};
@@ -564,7 +564,7 @@ static void copy_tree(struct salvage_run *r, const char *from, const char *to, u
 
 /* Copies the Raft groups, which a start checks by itself, what is set aside, and the volume's ID. If every
  * member dropped its groups, the cluster would have no assignments. */
-static void copy_unchanged_parts(struct salvage_run *r)
+static void copy_unchanged_parts(struct salvage_state *r)
 {
     static const char *const parts[] = {"_js_", "set-aside"};
     char from_root[DISK_PATH_MAX], from[DISK_PATH_MAX], to[DISK_PATH_MAX];
@@ -593,7 +593,7 @@ static void copy_unchanged_parts(struct salvage_run *r)
     r->tool->damage |= !check(files_errno(rc), r->tool->tree.dir);
 }
 
-static int repair_all(struct salvage_run *r)
+static int repair_all(struct salvage_state *r)
 {
     struct tool *t = r->tool;
     struct tree *tree = r->tree;
@@ -628,7 +628,7 @@ static int repair_all(struct salvage_run *r)
 int tool_repair(struct tool *t)
 {
     struct tree tree;
-    struct salvage_run r = {.tool = t, .tree = &tree};
+    struct salvage_state r = {.tool = t, .tree = &tree};
     int code = lock_source(&r, t->tree.dir) ? repair_all(&r) : TOOL_TROUBLE;
     dir_lock_release(&r.target);
     dir_lock_release(&r.source);

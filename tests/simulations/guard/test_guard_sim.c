@@ -54,11 +54,11 @@ static enum {
 
 #define WRAP(name) __typeof__(name) __real_##name, __wrap_##name
 
-WRAP(stamp_from_leaf);
-struct message *__wrap_stamp_from_leaf(const struct share *s, struct message *m, const char *value,
-                                       struct stamped *room)
+WRAP(stamp_leaf_message);
+struct message *__wrap_stamp_leaf_message(const struct share *s, struct message *m, const char *value,
+                                          struct stamped *room)
 {
-    struct message *stamped = __real_stamp_from_leaf(s, m, value, room);
+    struct message *stamped = __real_stamp_leaf_message(s, m, value, room);
     return bug == LEAF_NODES_KEEP_THE_STAMP ? m : stamped;
 }
 

@@ -21,10 +21,10 @@ bool __wrap_dead_copy_needs_sync(slice hdr)
            __real_dead_copy_needs_sync(hdr);
 }
 
-__typeof__(stream_spares_jobs) __real_stream_spares_jobs, __wrap_stream_spares_jobs;
-bool __wrap_stream_spares_jobs(const struct stream_config *c)
+__typeof__(stream_expiry_waits) __real_stream_expiry_waits, __wrap_stream_expiry_waits;
+bool __wrap_stream_expiry_waits(const struct stream_config *c)
 {
-    return bug != JOBS_NOT_SPARED && __real_stream_spares_jobs(c);
+    return bug != JOBS_NOT_SPARED && __real_stream_expiry_waits(c);
 }
 
 static const char *play_written(uint64_t n, FILE *log)

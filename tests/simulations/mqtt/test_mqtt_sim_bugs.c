@@ -107,10 +107,12 @@ bool __wrap_queue_order_read(slice reply, struct queue_order *order)
     return bug != ORDER_IGNORED && __real_queue_order_read(reply, order);
 }
 
-__typeof__(catalog_find_captor) __real_catalog_find_captor, __wrap_catalog_find_captor;
-uint32_t __wrap_catalog_find_captor(struct catalog *m, slice account, slice subject, bool *has_account)
+__typeof__(catalog_find_capturing_stream) __real_catalog_find_capturing_stream,
+    __wrap_catalog_find_capturing_stream;
+uint32_t __wrap_catalog_find_capturing_stream(struct catalog *m, slice account, slice subject,
+                                              bool *has_account)
 {
-    const uint32_t captor = __real_catalog_find_captor(m, account, subject, has_account);
+    const uint32_t captor = __real_catalog_find_capturing_stream(m, account, subject, has_account);
     return bug == CAPTURE_UNAWAITED ? 0 : captor;
 }
 

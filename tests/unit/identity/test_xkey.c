@@ -73,7 +73,7 @@ static void test_x_wing(void)
     size_t len = 0;
     const slice sender = nkey_public_text(&a, rooms[0]), recipient = nkey_public_text(&b, rooms[1]);
     const slice all = slice_make(sealed, sizeof sealed);
-    CU_ASSERT_EQUAL(sender.len == 0, nkey_unsupported(NKEY_X_WING) != NULL);
+    CU_ASSERT_EQUAL(sender.len == 0, nkey_why_unsupported(NKEY_X_WING) != NULL);
     if (sender.len == 0)
         return;
     CU_ASSERT_PTR_NULL(xkey_seal(a.secret, recipient, nonce, SLICE_LIT("hello"), sealed));

@@ -320,7 +320,7 @@ static bool has_receiver(const struct js_snapshot *s)
                                 s->stream->shard->delivery->scratch);
 }
 
-static const struct js_saved_consumer *first_unknown(const struct js_saved_consumer *k)
+static const struct js_saved_consumer *first_consumer_without_state(const struct js_saved_consumer *k)
 {
     while (k != NULL && k->known)
         k = k->next;
@@ -331,7 +331,7 @@ static const struct js_saved_consumer *first_unknown(const struct js_saved_consu
 static bool fail_if_consumer_state_unknown(struct js_snapshot *s)
 {
     char why[WHY_MAX];
-    const struct js_saved_consumer *k = first_unknown(s->consumers);
+    const struct js_saved_consumer *k = first_consumer_without_state(s->consumers);
     if (k == NULL)
         return false;
     snprintf(why, sizeof why, "failed to get consumer state for '%s > %s'", s->stream->name, k->name);
@@ -462,12 +462,12 @@ static void refuse_failed_consumer(void *why, slice name)
                  LOG_SLICE(name));
 }
 
-/* Takes ownership of `consumers`. A lease without one of their states would fail the backup, although that
- * consumer may have a leader by then. */
+/* Takes a lease, and ownership of `consumers`. It fails if a consumer's state is unknown, because the later
+ * backup would fail even if that consumer had a leader by then. */
 static bool take_lease(struct hosted_stream *h, const struct js_snapshot_request *r,
                        struct js_saved_consumer *consumers, struct js_failure *why)
 {
-    if ((r->no_consumers || add_consumers(&consumers, h)) && first_unknown(consumers) == NULL)
+    if ((r->no_consumers || add_consumers(&consumers, h)) && first_consumer_without_state(consumers) == NULL)
         return js_lease_take(h, r->lease, consumers, why);
     js_saved_free(consumers);
     return js_fail_text(why, JS_ERR_STREAM_SNAPSHOT, "%s", "failed to get the states of the consumers");

@@ -418,13 +418,13 @@ static bool is_silent_member(void *clustered, slice id)
     struct js_clustered *c = clustered;
     const struct raft_status meta = js_group_state(js_cluster_meta(c->node->cluster));
     raft_id server = raft_id_of((const char *)id.ptr);
-    return js_group_has_member(&meta, server) && !js_clustered_is_running(c, server);
+    return js_group_has_member(&meta, server) && !js_clustered_member_responds(c, server);
 }
 
-bool js_adopt_allows(struct js_clustered *c, const struct js_task *t, struct js_failure *why)
+bool js_adopt_allows_task(struct js_clustered *c, const struct js_task *t, struct js_failure *why)
 {
     return t->kind != JS_CONSUMER_DELETE ||
-           !announcements_were_cut_off(&c->announcements, t->account, t->stream, is_silent_member, c) ||
+           !announcements_have_silent_holder(&c->announcements, t->account, t->stream, is_silent_member, c) ||
            js_fail(why, JS_ERR_CLUSTER_NOT_AVAIL);
 }
 

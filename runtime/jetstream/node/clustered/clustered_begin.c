@@ -45,7 +45,7 @@ const struct asset_stream *js_clustered_find_stream_on_removed(const struct js_c
 static bool restart_empty_on_other_servers(struct js_clustered *c, const struct asset_stream *s,
                                            struct js_failure *why)
 {
-    if (!meta_lead_begin_again(c->lead, s->now, js_node_wall(c->node), why))
+    if (!meta_lead_restart_empty(c->lead, s->now, js_node_wall(c->node), why))
         return false;
     log_about(
         c->node->options.log, LOG_WRN, log_stream(s->account, s->name),

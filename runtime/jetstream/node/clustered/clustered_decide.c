@@ -172,7 +172,7 @@ static void propose_change(struct js_clustered *c, struct js_task *t)
     }
     if (t->kind == JS_MOVE || !slice_eq(client_info_owner(&client), t->account))
         rewrite_for_account(t, &client, &ask, &subject);
-    bool ok = js_adopt_allows(c, t, &why) && js_holder_allows(c, t, &why) && decide(c, t, &ask, &why);
+    bool ok = js_adopt_allows_task(c, t, &why) && js_holder_allows(c, t, &why) && decide(c, t, &ask, &why);
     free(subject.ptr);
     /* The API has already removed the asset from the catalog, which must be restored. */
     if (removes && (why.error == JS_ERR_INSUFFICIENT_RESOURCES || why.error == JS_ERR_CLUSTER_NOT_AVAIL))

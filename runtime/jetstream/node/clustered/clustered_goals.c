@@ -224,7 +224,7 @@ static bool describe_consumer(const struct js_clustered *c, struct js_goal *g, c
     bool may_be_outdated = !moves_now && (k->recovered || k->predates_start || may_have_led(c, m));
     if ((m->stream->config.storage == STORE_FILE && !k->config.mem_storage) || !may_be_outdated)
         g->state = arena_copy(g->own.arena, k->state);
-    /* This state applies only if the volume has none for the consumer. */
+    /* The state that makes the consumer wait for a reset applies only if the volume has no state for it. */
     slice lost = consumer_assignment_lost_state(k, &m->stream->config);
     if (lost.len > 0 && !group_has_log(&k->group) && m->stream->config.storage == STORE_FILE &&
         (k->recovered || k->predates_start) && js_cluster_had_other_volume(c->node->cluster))
@@ -310,12 +310,12 @@ static void report_failure(struct js_clustered *c, slice account, const struct j
     js_clustered_failed(c, &t, &g->failure);
 }
 
-/* Handles a goal that could not run. An assignment that is not revocable stays in the table, so this server
- * tries again. The client gets no error for a lack of memory or descriptors, which is temporary. */
+/* Handles a failed start. An assignment that is not revocable stays in the table, so this server tries again.
+ * The client gets no error for a lack of memory or descriptors, which is temporary. */
 static void run_failed(struct js_clustered *c, struct js_goal *g)
 {
     slice account = g->account->account->name;
-    /* The meta leader would refuse the client before it knows that it can revoke the creation. */
+    /* Reporting this would make the meta leader refuse the client before it can revoke the creation. */
     const bool lacks_descriptors = g->restored == NULL && js_failure_lacks_descriptors(&g->failure);
     g->revocable &= !lacks_descriptors;
     bool absent = g->result == JS_GOAL_ABSENT;

@@ -234,7 +234,7 @@ static bool is_only_copy_at_risk(const struct js_clustered *c, const struct asse
     return has_only_copy(c, s->now) && !js_holder_accepts_loss(c, s->now);
 }
 
-void js_holder_review_outdated(void *clustered)
+void js_holder_close_outdated_streams(void *clustered)
 {
     struct js_clustered *c = clustered;
     if (c->ended || !js_cluster_is_outdated(c->node->cluster) || !js_stored_is_current(c) || c->staging ||

@@ -36,7 +36,7 @@ enum copy_holder js_holder_of(const struct js_clustered *, const struct stream_a
 void js_holder_note(struct js_clustered *, const struct meta_change *);
 /* If this server runs on an earlier snapshot of its volume, marks the streams that only it has, and closes
  * them. Does nothing before the table is current. */
-void js_holder_review_outdated(void *clustered);
+void js_holder_close_outdated_streams(void *clustered);
 /* Marks this volume as having the stream's only copy (MARK_HELD), if it has it. Call it when a stream without
  * a Raft group has been opened or updated. */
 void js_holder_note_open(const struct js_clustered *, slice account, slice stream, int64_t created);

@@ -233,7 +233,6 @@ static void run_note(struct net_task *t, struct net_loop *)
     free(n);
 }
 
-/* Queues a Raft note for a later turn. */
 static void queue_note(struct js_clustered *c, enum raft_note note, raft_id peer)
 {
     struct queued_note *n = must_malloc(sizeof(*n));
@@ -544,7 +543,7 @@ const struct js_meta_upper js_clustered_upper = {
     .raft = {.apply = on_apply, .apply_snapshot = on_snapshot, .note = on_note, .refused = on_refused},
     .peers_changed = js_clustered_wake_deferred,
     .has_compared = has_compared,
-    .review_outdated = js_holder_review_outdated,
+    .review_outdated = js_holder_close_outdated_streams,
     .begin_again = begin_table_rebuild,
     .oldest_stream = oldest_stream,
     .kept_out_changed = js_clustered_exclusion_changed};

@@ -303,7 +303,7 @@ static void advance_startup_review(void *ctx)
     bool reported = c->settled && !c->staging && !c->failed;
     if (!d->current && reported && js_clustered_has_all_commits(c)) {
         d->current = true;
-        js_holder_review_outdated(c);
+        js_holder_close_outdated_streams(c);
         js_clustered_run_missing_consumers(c);
         review_all(c);
         bool was_replaced = js_stored_was_for_other_volume(c);

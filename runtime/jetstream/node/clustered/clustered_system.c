@@ -48,7 +48,7 @@ static bool removal_keeps_replicas(struct js_clustered *c, raft_id id, bool wait
                            : meta_lead_check_leave(c->lead, slice_str(text), wait, why);
 }
 
-bool js_clustered_is_running(struct js_clustered *c, raft_id id)
+bool js_clustered_member_responds(struct js_clustered *c, raft_id id)
 {
     struct raft_group *meta = js_cluster_meta(c->node->cluster);
     struct raft_peer_status p;
@@ -69,7 +69,8 @@ void js_clustered_remove_server(struct js_clustered *c, struct js_task *t)
     raft_id id = find_requested_member(c, &t->replace);
     bool loses_copies = id != 0 && !removal_keeps_replicas(c, id, t->replace.wait, &why);
     /* A running server can still be evacuated. The streams of a dead one stay offline instead. */
-    bool can_evacuate = !t->replace.wait && !t->replace.gives_up_copies && js_clustered_is_running(c, id);
+    bool can_evacuate =
+        !t->replace.wait && !t->replace.gives_up_copies && js_clustered_member_responds(c, id);
     if (loses_copies && (t->replace.keep_copies || can_evacuate)) {
         complete_task(c, t, &why);
         return;

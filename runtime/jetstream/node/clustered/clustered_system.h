@@ -30,6 +30,6 @@ void js_clustered_exclusion_changed(void *clustered);
 void js_clustered_note_old_name(struct js_clustered *, slice name);
 /* [meta leader] Returns whether a member replies to heartbeats. One that has lost power or hangs still counts
  * as online for minutes. */
-bool js_clustered_is_running(struct js_clustered *, raft_id);
+bool js_clustered_member_responds(struct js_clustered *, raft_id);
 
 #endif

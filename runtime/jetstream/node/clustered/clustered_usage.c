@@ -174,7 +174,7 @@ static void resume(struct hosted_stream *h, const struct js_args *)
     hosted_stream_wake(h);
 }
 
-/* Any member may come to lead a stream of the account before the next round. */
+/* Every member counts as a writer, because it may lead a stream before the next round of usage reports. */
 static void begin_round(struct js_clustered *c, struct js_account *a, bool limited)
 {
     const uint64_t changes = atomic_load(&c->node->options.delivery->catalog_changes);

@@ -263,7 +263,7 @@ static enum copy_fact stored_consumers_differ(const struct js_clustered *c, cons
     struct stored_account stored = js_stored(a);
     stored.unreadable = &unreadable;
     bool keeps_for_consumers = s->config.retention == RETENTION_INTEREST ||
-                               (s->config.max_age > 0 && stream_spares_jobs(&s->config));
+                               (s->config.max_age > 0 && stream_expiry_waits(&s->config));
     struct found_consumer *all = stored_read_consumers(stored, s->copy->name.stream);
     for (const struct found_consumer *f = all; f != NULL && !found; f = f->next) {
         const struct consumer_assignment *k = meta_engine_consumer(s->known, f->name);

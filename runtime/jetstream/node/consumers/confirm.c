@@ -51,7 +51,7 @@ void js_when_saved(struct hosted_stream *h, slice consumer, void (*fn)(void *, e
     c->ctx = ctx;
 }
 
-void js_confirm_removal(struct hosted_stream *h, slice to, uint64_t seq)
+void js_confirm_ack_after_removal(struct hosted_stream *h, slice to, uint64_t seq)
 {
     if (!stream_will_remove_acked(h->engine, seq)) {
         js_shard_send(h->shard, h->account, &(struct js_outgoing){.to = to});

@@ -91,12 +91,12 @@ static enum consumer_verdict retry_soon(struct hosted_consumer *c)
     return CONSUMER_BACKPRESSURE;
 }
 
-static enum consumer_verdict survey(void *ctx, const struct consumer_message *m, uint64_t since)
+static enum consumer_verdict survey_receivers(void *ctx, const struct consumer_message *m, uint64_t since)
 {
     static const struct origin from = {.from = FROM_INTERNAL};
     struct hosted_consumer *c = ctx;
     struct delivery *d = c->stream->shard->delivery;
-    if (m->to.len == 0) { /* The deny entries of a pull have kept the message (unfinished.h). */
+    if (m->to.len == 0) { /* An empty `to` reports a message that a pull's deny entries withhold. */
         atomic_fetch_add_explicit(&c->stream->account->cells[d->slot].withheld, 1, memory_order_relaxed);
         return CONSUMER_FORBIDDEN;
     }
@@ -106,7 +106,7 @@ static enum consumer_verdict survey(void *ctx, const struct consumer_message *m,
     receivers_survey(d, &from, c->stream->account, m->to, &s);
     if (survey_is_pending(&s))
         return retry_soon(c);
-    /* The pull of a denied worker can outlast that worker, and must not take the message along. */
+    /* A denied worker's pull can outlast it, so a message without any receiver is not sent either. */
     return s.takes ? CONSUMER_TAKEN : s.denies ? CONSUMER_FORBIDDEN : CONSUMER_NO_INTEREST;
 }
 
@@ -122,7 +122,7 @@ static enum consumer_verdict deliver(void *ctx, const struct consumer_message *m
                                     .may_retry = true};
     assert(!s->loop->env->one_thread || consumer_config(c->engine)->deliver_subject.len == 0 ||
            consumer_has_effect(consumer_config(c->engine), EFFECT_DELIVER, m->to));
-    if (js_importer_has_left(c, m->to))
+    if (js_importing_worker_has_left(c, m->to))
         return CONSUMER_NO_INTEREST;
     s->delivery->denied_shown = false;
     switch (js_shard_send(s, c->stream->account, &out)) {
@@ -152,7 +152,7 @@ static void confirm(void *ctx, slice to, uint64_t seq)
     if (c->replica == NULL)
         js_confirm(c->stream, consumer_name(c->engine), to, SLICE_EMPTY);
     else
-        js_confirm_removal(c->stream, to, seq);
+        js_confirm_ack_after_removal(c->stream, to, seq);
 }
 
 static bool interest(void *ctx, slice subject)
@@ -383,7 +383,7 @@ static bool postpone(void *ctx, const struct consumer_request *r)
         .subject = consumer_name(c->engine), .reply = r->reply, .hdr = r->hdr, .data = r->data};
     uint8_t room[1024];
     struct codec_out hdr = codec_out_on(room, sizeof room);
-    /* Only the headers can keep the name of a local worker meanwhile. */
+    /* While the request waits in a queue, only its headers can identify a local worker. */
     if (r->cid != 0 && c->stream->replica != NULL) {
         char worker[UNFINISHED_WORKER_MAX];
         codec_headers_set(&hdr, r->hdr, SLICE_LIT(UNFINISHED_WORKER_HEADER),
@@ -422,7 +422,7 @@ static void on_inactive(void *ctx)
                          consumer_created(c->engine));
 }
 
-/* The configuration keeps its -1, so that a program finds what it has declared. */
+/* Returns the limit for a max_ack_pending of -1. The configuration keeps the -1 that its program has set. */
 static int64_t ack_limit(void *ctx, const struct consumer_config *config)
 {
     const struct hosted_stream *h = ((const struct hosted_consumer *)ctx)->stream;
@@ -438,7 +438,7 @@ static int64_t ack_limit(void *ctx, const struct consumer_config *config)
 }
 
 static const struct consumer_sink sink = {.deliver = deliver,
-                                          .survey = survey,
+                                          .survey = survey_receivers,
                                           .answer = answer,
                                           .confirm = confirm,
                                           .interest = interest,
@@ -477,7 +477,7 @@ bool hosted_consumer_describe(const struct hosted_consumer *c, bool as_created, 
     const slice site = c->stream->shard->node->options.clustering.name;
     if (feeds_copy && as_created && site.len > 0 &&
         js_metadata_get(&config->metadata, "_nats.mirror.stream").len > 0)
-        codec_json_put_string(&w, "midge_cluster", site); /* sourcing_mirror_service goes by this field. */
+        codec_json_put_string(&w, "midge_cluster", site); /* sourcing_mirror_service reads this field. */
     if (feeds_copy && as_created && js_metadata_get(&config->metadata, "_nats.src.stream").len > 0) {
         stream_runs_write(c->stream->engine, &w);
         stream_marks_write(c->stream->engine, js_metadata_get(&config->metadata, MARK_KEY), &w);
@@ -597,8 +597,8 @@ bool hosted_consumer_serve(struct hosted_consumer *c, const struct internal_msg 
         return false; /* hosted_consumer_start or the stream resumes the queue. */
     if (l->tag == TAG_PULL && early_pulls_hold(c, l))
         return true;
-    if ((l->tag == TAG_ACK || l->tag == TAG_ACK_V2) && targets_asks_for_next(l->data))
-        js_note_importer(c, l);
+    if ((l->tag == TAG_ACK || l->tag == TAG_ACK_V2) && targets_ack_is_pull(l->data))
+        js_note_importing_worker(c, l);
     int64_t now = now_of(c);
     if (l->tag == TAG_RESET)
         return reset(c, &r, now);

@@ -92,9 +92,9 @@ struct early_pulls {
 /* Returns whether a message on the subject would reach a subscriber, also by a gateway's reply mapping. */
 bool js_reply_has_interest(const struct hosted_consumer *, slice subject);
 /* Remembers the worker's reply subject, if the request is a pull or +NXT that another server has imported. */
-void js_note_importer(struct hosted_consumer *, const struct internal_msg *);
+void js_note_importing_worker(struct hosted_consumer *, const struct internal_msg *);
 /* Returns whether the subject is the reply of an imported pull whose worker has left. */
-bool js_importer_has_left(const struct hosted_consumer *, slice subject);
+bool js_importing_worker_has_left(const struct hosted_consumer *, slice subject);
 /* Returns true if it has copied the request, and gives it to the consumer later. */
 bool early_pulls_hold(struct hosted_consumer *, const struct internal_msg *);
 /* Gives the consumer the requests that have interest now, or are overdue. */
@@ -264,7 +264,7 @@ void hosted_states_free(struct names *kept_states);
 void js_confirm(struct hosted_stream *, slice consumer, slice to, slice payload);
 /* Confirms the committed ack of a replicated consumer once this replica of the stream has applied the removal
  * that the ack causes, if it causes one. The reply is dropped if that takes half a minute. */
-void js_confirm_removal(struct hosted_stream *, slice to, uint64_t seq);
+void js_confirm_ack_after_removal(struct hosted_stream *, slice to, uint64_t seq);
 /* Calls `fn` once, in a turn of the stream, when the consumer's changes so far are durable or that has
  * failed. The result is STORE_CLOSED if the consumer or its stream closes first. */
 void js_when_saved(struct hosted_stream *, slice consumer, void (*fn)(void *ctx, enum store_rc), void *ctx);

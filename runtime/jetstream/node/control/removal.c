@@ -65,7 +65,7 @@ static enum store_rc delete_account(struct js_node *n, slice account)
 static bool path_of(const struct js_node *n, const struct js_removal *r, char path[DISK_PATH_MAX])
 {
     if (r->group.len == 0)
-        return root_asset_path(&n->root, &r->name, path) && !root_belongs_to_twin(&n->root, &r->name);
+        return root_asset_path(&n->root, &r->name, path) && !root_path_is_other_spelling(&n->root, &r->name);
     return root_is_name(r->group) && !slice_eq_str(r->group, "_meta_") &&
            root_path(&n->root, path, "%.*s/_js_/%.*s", ROOT_TEXT(n->options.system_account),
                      ROOT_TEXT(r->group));

@@ -33,7 +33,7 @@ static void log_line(void *ctx, int level, const char *line)
 static void free_opening(struct js_store_opening *f)
 {
     if (f->store != NULL)
-        (void)store_close(f->store, js_shard_wall(f->shard)); /* Nothing in it is needed any more. */
+        (void)store_close(f->store, js_shard_wall(f->shard)); /* Its contents are not needed any more. */
     if (f->host.port != NULL)
         storage_port_free(f->host.port);
     if (f->host.cache != NULL)
@@ -144,7 +144,7 @@ bool hosted_stream_slow_open(struct hosted_stream *h, const struct stream_config
         return false;
     /* A cluster, or a recovery from the tier, can create a stream again with the same creation time. */
     if (!takes_long && s->node->clustered == NULL && !stream_wants_tier(c))
-        stream_runs_declare_first(h->engine);
+        stream_runs_declare_creation(h->engine);
     f->fn = fn;
     f->ctx = ctx;
     hosted_stream_pause(h);

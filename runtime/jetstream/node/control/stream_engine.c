@@ -14,11 +14,11 @@
 static enum delivery_verdict send_reply(struct hosted_stream *h, struct js_outgoing out)
 {
     if (out.hdr.len == 0 || !stamp_is_on(account_share(h->account)) ||
-        !stamp_is_chosen(account_share(h->account), out.to))
+        !stamp_applies_to_subject(account_share(h->account), out.to))
         return js_shard_send(h->shard, h->account, &out);
     struct stamped room;
     struct message reply = {.hdr = out.hdr};
-    const struct message *plain = stamp_removed(&reply, &room);
+    const struct message *plain = stamp_strip(&reply, &room);
     out.hdr = plain != NULL ? plain->hdr : SLICE_EMPTY;
     const enum delivery_verdict verdict =
         plain != NULL ? js_shard_send(h->shard, h->account, &out) : DELIVERY_NO;

@@ -77,7 +77,7 @@ static bool subscribe(struct js_goal *g)
     struct hosted_stream *h = g->stream;
     assert(g->step == STREAM_GOAL_SUBSCRIBE && h->engine == NULL);
     const struct asset_name name = {h->account->name, slice_str(h->name), SLICE_EMPTY};
-    if (g->config->storage == STORE_FILE && root_belongs_to_twin(&g->shard->node->root, &name))
+    if (g->config->storage == STORE_FILE && root_path_is_other_spelling(&g->shard->node->root, &name))
         return js_fail_text(&g->failure, JS_ERR_STREAM_STORE_FAILED, "%s", ROOT_TWIN_TEXT);
     js_dormancy_end(g);
     if (g->replica != NULL) {
@@ -128,8 +128,8 @@ static void list_consumers_of(void *ctx, const struct stream_config *copy)
 static void list_consumers_of_mirrors(void *stream, struct byte_buf *names)
 {
     const struct hosted_stream *h = stream;
-    catalog_each_copy(h->shard->node->meta, h->account->name, list_consumers_of,
-                      &(struct copy_listing){h, names});
+    catalog_each_stream_with_origins(h->shard->node->meta, h->account->name, list_consumers_of,
+                                     &(struct copy_listing){h, names});
 }
 
 static bool open_all(struct js_goal *g)

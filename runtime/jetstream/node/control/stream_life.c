@@ -280,7 +280,7 @@ void hosted_stream_begin_stop(struct hosted_stream *h)
         return;
     begin_close(h, false);
     if (stream_store(h->engine) != NULL)
-        (void)store_sync_later(stream_store(h->engine)); /* The close waits for it. */
+        (void)store_sync_later(stream_store(h->engine)); /* store_close waits for this sync. */
 }
 
 enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)

@@ -183,7 +183,7 @@ static inline bool handover_delays_lead(const struct handover *h)
 /* Asks all servers to number the requests to these subjects while the handover needs that, and otherwise ends
  * it. Call it from `changed`. The box keeps the subscriptions' stream imports, and must outlive the handover.
  */
-void handover_number(struct handover *, struct internal_sub *box, struct account *, const slice *subjects,
-                     size_t count);
+void handover_number_requests(struct handover *, struct internal_sub *box, struct account *,
+                              const slice *subjects, size_t count);
 
 #endif

@@ -9,13 +9,13 @@
 #include "delivery/peers.h"
 #include "jetstream/node/core/shard.h"
 
-/* The successor holds the relayed requests while it waits for the routes. It stops waiting long before it
- * would have to drop one. */
+/* The successor holds the relayed requests while it waits for unnumbered ones on the routes. It stops waiting
+ * long before it would have to drop one. */
 #define ROUTE_WAIT       (HANDOVER_TIMEOUT / 4)
 #define ROUTE_WAIT_BYTES ((size_t)32 << 20)
 
 /* A service that never receives messages, because delivery skips the group PEERS_NUMBERED. Its subscriptions
- * only keep the messages from being batched into runs. */
+ * only keep the messages from being delivered in trains. */
 static const struct delivery_service numbering;
 
 void numbering_end(struct handover *h)
@@ -25,8 +25,8 @@ void numbering_end(struct handover *h)
     h->numbered = (struct handover_numbering){0};
 }
 
-void handover_number(struct handover *h, struct internal_sub *box, struct account *a, const slice *subjects,
-                     size_t count)
+void handover_number_requests(struct handover *h, struct internal_sub *box, struct account *a,
+                              const slice *subjects, size_t count)
 {
     bool is_needed = handover_holds(h) || h->in.state >= HANDOVER_ACCEPTED;
     if (!is_needed)
@@ -43,7 +43,7 @@ void handover_number(struct handover *h, struct internal_sub *box, struct accoun
     h->numbered.since = env_mono_ns(h->shard->loop->env);
 }
 
-bool numbering_has_begun(const struct handover *h)
+bool numbering_is_in_effect(const struct handover *h)
 {
     return h->numbered.subs == NULL || handover_now(h) >= h->numbered.since + ROUTE_WAIT ||
            h->in.relayed.bytes >= ROUTE_WAIT_BYTES ||

@@ -56,8 +56,8 @@ struct stream_quota js_quota_of(struct hosted_stream *);
 /* Returns whether the stream must take no message now, because its server has used its share of the account's
  * quota. The next round of usage reports wakes the stream. */
 bool js_quota_pauses(struct hosted_stream *);
-/* Tells the account's other streams what this one has proposed and not yet stored. Call it after each turn.
- */
+/* Publishes to the account's usage how many bytes this stream has proposed and not yet stored. Call it after
+ * each turn. */
 void js_quota_turn(struct hosted_stream *);
 /* Adds the size of the stream's store to the counters after it was opened (`on`), or subtracts it before it
  * is closed. */

@@ -2,7 +2,7 @@
 #include "delivery/stamp.h"
 #include "base/time_text.h"
 #include "delivery/msg_trace.h"
-#include "delivery/run.h"
+#include "delivery/train.h"
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/stream/backpressure.h"
 
@@ -90,7 +90,7 @@ static void pace_for_republish(struct hosted_stream *h, struct delivery *d, size
         pacing_charge(&d->pacing, (struct pace){cost, 0}, sub_subject(d->served), count, 0);
 }
 
-static struct pace pace_at(int64_t fill, int64_t most_msgs, int64_t room)
+static struct pace publish_rate_at_fill(int64_t fill, int64_t most_msgs, int64_t room)
 {
     if (fill < PACED_FROM)
         return (struct pace){0, 0};
@@ -98,8 +98,8 @@ static struct pace pace_at(int64_t fill, int64_t most_msgs, int64_t room)
     return (struct pace){share_of(time, most_msgs), share_of(time * 1024, room)};
 }
 
-/* Returns how full the room is that all streams share, or 0 for a stream without a backlog of `bytes`. */
-static int64_t shared_fill(const struct hosted_stream *h, size_t bytes)
+/* Returns how full all streams' shared queue memory is, in thousandths, or 0 if `bytes` is no backlog. */
+static int64_t shared_queue_fill(const struct hosted_stream *h, size_t bytes)
 {
     const struct memory_budget *b = budget_of(h);
     return b == NULL || bytes < BACKLOG_MIN ? 0
@@ -113,7 +113,7 @@ static void pace(struct hosted_stream *h, struct delivery *d, size_t count, size
     size_t msgs = atomic_load_explicit(&h->ingest.waiting, memory_order_relaxed),
            bytes = atomic_load_explicit(&h->ingest.waiting_bytes, memory_order_relaxed);
     int64_t room = memory_budget_share(budget_of(h), 8, (int64_t)o->max_buffered_size);
-    int64_t shared = shared_fill(h, bytes);
+    int64_t shared = shared_queue_fill(h, bytes);
     if (shared <= PACED_FROM && msgs <= o->max_buffered_msgs / (FULL / PACED_FROM) &&
         (int64_t)bytes <= room / (FULL / PACED_FROM))
         return;
@@ -121,8 +121,9 @@ static void pace(struct hosted_stream *h, struct delivery *d, size_t count, size
         return;
     int64_t by_count = (int64_t)(msgs * FULL / o->max_buffered_msgs), by_size = (int64_t)bytes * FULL / room;
     int64_t fill = by_count > by_size ? by_count : by_size;
-    struct pace pace = pace_at(fill, (int64_t)o->max_buffered_msgs, room);
-    int64_t per_kib = shared > 0 ? pace_at(shared, 1, memory_budget_queue_room(budget_of(h))).per_kib : 0;
+    struct pace pace = publish_rate_at_fill(fill, (int64_t)o->max_buffered_msgs, room);
+    int64_t per_kib =
+        shared > 0 ? publish_rate_at_fill(shared, 1, memory_budget_queue_room(budget_of(h))).per_kib : 0;
     pace.per_kib = per_kib > pace.per_kib ? per_kib : pace.per_kib;
     pacing_charge(&d->pacing, pace, sub_subject(d->served), count, size);
     d->pacing.is_urgent = fill >= URGENT_FROM || shared >= URGENT_FROM;
@@ -150,8 +151,8 @@ static bool accepts(const struct hosted_stream *h)
     return atomic_load_explicit(&h->ingest.accepts, memory_order_relaxed);
 }
 
-static bool post_unvouched(struct hosted_stream *h, struct delivery *d, struct origin *from,
-                           const struct message *m)
+static bool post_with_foreign_reply(struct hosted_stream *h, struct delivery *d, struct origin *from,
+                                    const struct message *m)
 {
     struct message marked = *m;
     struct message_sizes sizes;
@@ -189,7 +190,7 @@ static inline enum delivery_verdict enqueue(struct delivery_service *ingress, st
     bool too_many = msgs >= o->max_buffered_msgs;
     bool too_much = bytes + size > o->max_buffered_size || pressure_on(h, bytes) == MEMORY_EXHAUSTED;
     count(h, d, 1, size);
-    if (too_many || too_much || !(marks ? post_unvouched(h, d, from, m) : post(h, d, from, m))) {
+    if (too_many || too_much || !(marks ? post_with_foreign_reply(h, d, from, m) : post(h, d, from, m))) {
         subtract_from_queue_size(h, size);
         refuse(h, d, m, too_many);
     }
@@ -197,8 +198,8 @@ static inline enum delivery_verdict enqueue(struct delivery_service *ingress, st
     return DELIVERY_YES;
 }
 
-/* Whoever creates a consumer chooses its deliver subject, so a stream would store the message under a subject
- * on which its publisher has never sent it. */
+/* Handles a consumer's delivery to the stream. The consumer's creator has chosen the deliver subject, so the
+ * message would be stored under a subject on which its publisher never sent it. */
 static __attribute__((noinline)) enum delivery_verdict
 take_delivery(struct delivery_service *ingress, struct delivery *d, struct origin *from, struct message *m)
 {
@@ -206,7 +207,7 @@ take_delivery(struct delivery_service *ingress, struct delivery *d, struct origi
     struct stamped room;
     if (!stamp_is_on(account_share(h->account)))
         return enqueue(ingress, d, from, m);
-    struct message *plain = stamp_removed(m, &room);
+    struct message *plain = stamp_strip(m, &room);
     const enum delivery_verdict verdict = plain != NULL ? enqueue(ingress, d, from, plain) : DELIVERY_NO;
     stamp_release(&room);
     return verdict;
@@ -220,28 +221,29 @@ static enum delivery_verdict take(struct delivery_service *ingress, struct deliv
                : enqueue(ingress, d, from, m);
 }
 
-/* Returns whether the stream accepts a run of messages in one call. A publisher can be paused only between
- * runs, so a run must not fill more than half of the queue. */
-static bool takes_runs(struct delivery_service *ingress)
+/* Returns whether the stream accepts a train of messages in one call. A publisher can be paused only between
+ * trains, so a train must not fill more than half of the queue. */
+static bool takes_trains(struct delivery_service *ingress)
 {
     struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingest.service);
     const struct js_node_options *o = &h->shard->node->options;
     return !stream_kind_is_reserved(h->kind) && accepts(h) &&
-           h->ingest.waiting + RUN_MESSAGES_MAX < o->max_buffered_msgs / 2 &&
-           h->ingest.waiting_bytes + RUN_BYTES_MAX < o->max_buffered_size / 2 &&
-           shared_fill(h, h->ingest.waiting_bytes) < FULL / 2;
+           h->ingest.waiting + TRAIN_MESSAGES_MAX < o->max_buffered_msgs / 2 &&
+           h->ingest.waiting_bytes + TRAIN_BYTES_MAX < o->max_buffered_size / 2 &&
+           shared_queue_fill(h, h->ingest.waiting_bytes) < FULL / 2;
 }
 
-static void take_run(struct delivery_service *ingress, struct delivery *d, struct origin *from,
-                     struct message_run run)
+static void take_train(struct delivery_service *ingress, struct delivery *d, struct origin *from,
+                       struct message_train train)
 {
     struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingest.service);
     size_t size = 0;
-    for (size_t i = 0; i < run.count; i++)
-        size += run.items[i].subject.len + run.items[i].reply.len + run.items[i].payload.len;
-    count(h, d, run.count, size);
-    for (size_t i = internal_sub_ops.take_run(d, from, h->ingest.enqueue_sub, run); i < run.count; i++) {
-        const struct message m = message_of_run(run, i);
+    for (size_t i = 0; i < train.count; i++)
+        size += train.items[i].subject.len + train.items[i].reply.len + train.items[i].payload.len;
+    count(h, d, train.count, size);
+    for (size_t i = internal_sub_ops.take_train(d, from, h->ingest.enqueue_sub, train); i < train.count;
+         i++) {
+        const struct message m = message_of_train(train, i);
         subtract_from_queue_size(h, size_of(&m));
         refuse(h, d, &m, false);
     }
@@ -250,7 +252,7 @@ static void take_run(struct delivery_service *ingress, struct delivery *d, struc
 void js_ingest_init(struct hosted_stream *h)
 {
     h->ingest.service = (struct delivery_service){
-        .take = take, .takes_runs = takes_runs, .take_run = take_run, .traces = true};
+        .take = take, .takes_trains = takes_trains, .take_train = take_train, .traces = true};
     h->ingest.enqueue_sub = js_enqueue_sub_new(&h->box);
 }
 
@@ -280,8 +282,7 @@ void js_trace_report(struct hosted_stream *h, struct delivery *d, struct msg_tra
     codec_json_put_string(&w, "stream", slice_str(h->name));
     if (event->subject.len > 0)
         codec_json_put_string(&w, "subject", event->subject);
-    if (msg_trace_part_explains(
-            part)) /* Unlike a Go server, it has checked its limits, and for the true size. */
+    if (msg_trace_part_explains(part)) /* A Go server's trace does not check the limits. */
         codec_json_put_bool(&w, "midge_checked", true);
     if (event->no_interest)
         codec_json_put_bool(&w, "nointerest", true);

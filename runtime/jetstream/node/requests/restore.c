@@ -150,7 +150,7 @@ static enum store_rc complete(struct js_restore *r)
     enum store_rc rc = rewrite_meta(&r->unpacker);
     if (rc != STORE_OK || !r->unpacker.assigned)
         return rc;
-    if (r->config.storage == STORE_MEMORY) /* It has no directory that would show the restore's end. */
+    if (r->config.storage == STORE_MEMORY) /* No directory shows that its restore has ended. */
         rc = stream_mark_set(r->node->stream_marks, MARK_RESTORED, slice_str(r->name), r->start, true);
     if (rc == STORE_OK)
         rc = stream_mark_set(r->node->stream_marks, MARK_RECEIVING, slice_str(r->name), r->start, false);
@@ -321,7 +321,7 @@ const char *js_restore_dir(const struct js_restore *r)
 }
 
 /* Removes the files of a failed restore that are already in the stream's directory. */
-static void remove_from_place(const struct js_restore *r)
+static void remove_files_from_stream_dir(const struct js_restore *r)
 {
     const enum store_rc rc = files_remove_tree(r->unpacker.host.disk, r->unpacker.place);
     if (rc != STORE_OK)
@@ -338,7 +338,7 @@ void js_restore_opened(struct js_restore *r, const struct js_task_result *answer
     r->silent |= answer->elsewhere;
     if (answer->failure != NULL) {
         r->failure = *answer->failure;
-        remove_from_place(r);
+        remove_files_from_stream_dir(r);
     } else {
         report(r, JS_RESTORE_OPENED, consumers, &r->failure);
     }
@@ -457,7 +457,7 @@ static void job_done(void *ctx)
     note_failure(r);
     if (r->over) {
         if (r->finish && r->unpacker.rc == STORE_OK) /* the job has moved the stream into its place */
-            remove_from_place(r);
+            remove_files_from_stream_dir(r);
         end(r, SLICE_EMPTY);
         return;
     }

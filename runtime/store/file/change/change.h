@@ -168,8 +168,8 @@ uint64_t fs_repair_unreadable_below(const struct file_store *, uint64_t below);
 /* Recounts the store if the subject index has more messages than the store. That happens after the removal of
  * a block that could not be read. */
 enum store_rc fs_repair_check_subjects(struct file_store *);
-/* Finds the first run of messages at or above `from` that the store counts. Returns its block, or NULL. */
-struct block *fs_live_run(const struct file_store *, uint64_t from, struct store_range *run);
+/* Finds the first range of messages at or above `from` that the store counts. Returns its block, or NULL. */
+struct block *fs_live_range(const struct file_store *, uint64_t from, struct store_range *range);
 
 /* ---- repair_insert.c ---- */
 

@@ -1,9 +1,9 @@
 /* Compaction: a block keeps only its live messages and the tombstones that are still needed.
  *
- * A large block is compacted by a job (block_job.h) that runs twice. The first run reads the block and
+ * A large block is compacted by a job (block_job.h) that runs twice. The first pass reads the block and
  * collects its tombstones. The owner then determines which of them are needed, and copies the set of live
- * messages. The second run copies the records to keep. Messages and tombstones only ever become garbage, so a
- * result that is out of date keeps too much and never too little. */
+ * messages. The second pass copies the records to keep. Messages and tombstones only ever become garbage, so
+ * a result that is out of date keeps too much and never too little. */
 #include "store/file/change/change.h"
 
 /* Unless block_jobs_cover_small_blocks, the owner compacts a block of this size itself if the cache has all
@@ -134,10 +134,10 @@ enum store_rc block_compact_empty(struct block *b)
 /* ---- by a job ---- */
 
 struct compaction {
-    /* It must be the first member. Between the two runs, job.learned gets the block's set of live
+    /* It must be the first member. Between the two passes, job.learned gets the block's set of live
      * messages. */
     struct block_job job;
-    bool second_run;
+    bool second_pass;
     struct byte_buf plain;
     struct seqset tombstones;
     struct needed_tombstones needed;
@@ -158,7 +158,7 @@ static void prepare(struct block_job *j)
 static enum store_rc run_compaction(struct block_job *j)
 {
     struct compaction *c = compaction_of(j);
-    if (c->second_run) {
+    if (c->second_pass) {
         enum store_rc rc = keep_records(&j->learned, buf_view(&c->plain), &c->needed, &c->kept);
         buf_free(&c->plain);
         j->last = c->kept.last;
@@ -177,13 +177,13 @@ static enum store_rc run_compaction(struct block_job *j)
     return STORE_OK;
 }
 
-static bool prepare_second_run(struct block_job *j)
+static bool prepare_second_pass(struct block_job *j)
 {
     struct compaction *c = compaction_of(j);
     const struct block *b = j->block;
-    if (c->second_run)
+    if (c->second_pass)
         return false;
-    c->second_run = true;
+    c->second_pass = true;
     j->learned.msgs = b->msgs;
     j->learned.first = b->first;
     j->learned.last = b->last;
@@ -258,7 +258,7 @@ enum store_rc compaction_start(struct block *b)
                                              .size = sizeof(struct compaction),
                                              .prepare = prepare,
                                              .work = run_compaction,
-                                             .again = prepare_second_run,
+                                             .again = prepare_second_pass,
                                              .apply = apply_compaction,
                                              .free = free_result};
     enum store_rc rc = b->durable < b->raw ? fs_prepare_rewrite(b->fs) : STORE_OK;

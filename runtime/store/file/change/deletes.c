@@ -3,7 +3,7 @@
 
 #include "store/format/stream_state.h"
 
-/* What lies between two runs of live messages is one range, whether in a block or between two. */
+/* What lies between two ranges of live messages is one range, whether in a block or between two. */
 enum store_rc fs_deleted(struct store *s, uint64_t from, store_range_fn fn, void *ctx)
 {
     const struct file_store *fs = fs_of(s);
@@ -13,7 +13,7 @@ enum store_rc fs_deleted(struct store *s, uint64_t from, store_range_fn fn, void
     uint64_t next = from > fs->first ? from : fs->first, first, last;
     for (size_t i = block_position(fs, next); i < fs->block_count && fs->msg_count > 0; i++) {
         const struct block *b = fs->blocks[i];
-        while (block_live_run(b, next > b->first ? next : b->first, &first, &last)) {
+        while (block_live_range(b, next > b->first ? next : b->first, &first, &last)) {
             if (first > next && !fn(ctx, next, first - 1))
                 return STORE_OK;
             next = last + 1;
@@ -24,7 +24,7 @@ enum store_rc fs_deleted(struct store *s, uint64_t from, store_range_fn fn, void
     return STORE_OK;
 }
 
-/* The delete blocks in block order: a run for each gap between blocks, the set of each block that has one. */
+/* The delete blocks in order: a range for each gap between blocks, the set of each block that has one. */
 static void put_deletes(const struct file_store *fs, struct byte_buf *out)
 {
     uint64_t next = fs->first;
@@ -78,7 +78,7 @@ static enum store_rc remove_from(struct block *b, uint64_t first, uint64_t last)
 enum store_rc fs_remove_range(struct store *s, uint64_t first, uint64_t last, uint64_t deadline)
 {
     struct file_store *fs = fs_of(s);
-    struct store_range run;
+    struct store_range range;
     enum store_rc rc = STORE_OK;
     if (fs->closed)
         return STORE_CLOSED;
@@ -86,9 +86,9 @@ enum store_rc fs_remove_range(struct store *s, uint64_t first, uint64_t last, ui
         return fs->failed;
     fs_finish_limits(fs);
     for (struct block *b;
-         rc == STORE_OK && (b = fs_live_run(fs, first, &run)) != NULL && run.first <= last;) {
-        first = run.first + 1;
-        rc = remove_from(b, run.first, last);
+         rc == STORE_OK && (b = fs_live_range(fs, first, &range)) != NULL && range.first <= last;) {
+        first = range.first + 1;
+        rc = remove_from(b, range.first, last);
         rc = rc == STORE_OK && turn_spent() >= deadline ? STORE_MORE : rc;
     }
     fs_limit_backlog(fs);

@@ -99,7 +99,7 @@ static void list_all(struct block *b, struct store_work *w, uint64_t last, size_
 {
     uint64_t first, end;
     while (*budget > 0 && l->count < LIST_MAX && l->count < w->left && w->at <= last) {
-        if (!block_live_run(b, w->at, &first, &end) || first > last) {
+        if (!block_live_range(b, w->at, &first, &end) || first > last) {
             w->at = last + 1;
             return;
         }

@@ -66,10 +66,10 @@ static const struct store_lost *lost_from(const struct lost_list *l, uint64_t se
     return lo < l->count ? &l->ranges[lo] : NULL;
 }
 
-struct block *fs_live_run(const struct file_store *fs, uint64_t from, struct store_range *run)
+struct block *fs_live_range(const struct file_store *fs, uint64_t from, struct store_range *live)
 {
     for (size_t i = block_position(fs, from); i < fs->block_count; i++) {
-        if (block_live_run(fs->blocks[i], from, &run->first, &run->last))
+        if (block_live_range(fs->blocks[i], from, &live->first, &live->last))
             return fs->blocks[i];
     }
     return NULL;
@@ -77,12 +77,13 @@ struct block *fs_live_run(const struct file_store *fs, uint64_t from, struct sto
 
 uint64_t fs_repair_unreadable_below(const struct file_store *fs, uint64_t below)
 {
-    struct store_range run;
+    struct store_range live;
     for (size_t i = 0; fs->repair.damaged && i < fs->lost.count; i++) {
         const struct store_lost *r = &fs->lost.ranges[i];
-        const struct block *b = r->first == 0 || r->first >= below ? NULL : fs_live_run(fs, r->first, &run);
-        if (b != NULL && b->damaged && run.first <= r->last && run.first < below)
-            return run.first;
+        const struct block *b =
+            r->first == 0 || r->first >= below ? NULL : fs_live_range(fs, r->first, &live);
+        if (b != NULL && b->damaged && live.first <= r->last && live.first < below)
+            return live.first;
     }
     return 0;
 }
@@ -198,12 +199,12 @@ enum store_rc store_repair_mark_lost_tail(struct store *s, uint64_t last)
  * sequence. */
 static struct store_range next_gap(const struct file_store *fs, uint64_t from, bool whole_blocks)
 {
-    struct store_range run;
+    struct store_range live;
     const struct block *b;
-    while ((b = fs_live_run(fs, from, &run)) != NULL) {
-        if (run.first > from && !(whole_blocks && from > b->first))
-            return (struct store_range){from, run.first - 1};
-        from = (whole_blocks ? b->last : run.last) + 1;
+    while ((b = fs_live_range(fs, from, &live)) != NULL) {
+        if (live.first > from && !(whole_blocks && from > b->first))
+            return (struct store_range){from, live.first - 1};
+        from = (whole_blocks ? b->last : live.last) + 1;
     }
     return (struct store_range){from, fs->last};
 }
@@ -248,14 +249,14 @@ bool store_repair_lacks(struct store *s, uint64_t seq)
 enum store_rc store_repair_read(struct store *s, struct store_range range, struct store_msg *m)
 {
     struct file_store *fs = file_of(s);
-    struct store_range run;
+    struct store_range live;
     struct block *b;
     enum store_rc rc = STORE_NOT_FOUND;
     fs_allow_async_reads(fs, true);
-    while (rc == STORE_NOT_FOUND && (b = fs_live_run(fs, range.first, &run)) != NULL &&
-           run.first <= range.last) {
-        rc = block_message(b, run.first, m);
-        range.first = run.first + 1;
+    while (rc == STORE_NOT_FOUND && (b = fs_live_range(fs, range.first, &live)) != NULL &&
+           live.first <= range.last) {
+        rc = block_message(b, live.first, m);
+        range.first = live.first + 1;
     }
     fs_allow_async_reads(fs, false);
     return rc == STORE_NOT_FOUND ? STORE_EOF : rc;

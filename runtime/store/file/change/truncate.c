@@ -194,47 +194,47 @@ static enum store_rc reset(struct file_store *fs, int64_t now)
 
 /* Earlier versions and the Go server do not record removals by limits: what lives is noted before the store
  * is reloaded from them. */
-struct live_runs {
-    struct live_run {
+struct live_ranges {
+    struct live_range {
         uint64_t first;
         uint64_t last;
-    } *run;
+    } *range;
     size_t count;
     size_t cap;
 };
 
-/* The first run of live messages at or above `from`: false when there is none. */
-static bool next_live_run(const struct file_store *fs, uint64_t from, struct live_run *r)
+/* The first range of live messages at or above `from`: false when there is none. */
+static bool next_live_range(const struct file_store *fs, uint64_t from, struct live_range *r)
 {
     for (size_t i = block_position(fs, from); i < fs->block_count; i++) {
-        if (block_live_run(fs->blocks[i], from, &r->first, &r->last))
+        if (block_live_range(fs->blocks[i], from, &r->first, &r->last))
             return true;
     }
     return false;
 }
 
-static enum store_rc note_live(const struct file_store *fs, uint64_t last, struct live_runs *l)
+static enum store_rc note_live(const struct file_store *fs, uint64_t last, struct live_ranges *l)
 {
-    struct live_run r;
-    for (uint64_t from = 0; next_live_run(fs, from, &r) && r.first <= last; from = r.last + 1) {
-        if (!ARRAY_RESERVE(l->run, l->cap, l->count + 1, 64))
+    struct live_range r;
+    for (uint64_t from = 0; next_live_range(fs, from, &r) && r.first <= last; from = r.last + 1) {
+        if (!ARRAY_RESERVE(l->range, l->cap, l->count + 1, 64))
             return STORE_NO_MEMORY;
-        l->run[l->count++] = r;
+        l->range[l->count++] = r;
     }
     return STORE_OK;
 }
 
 /* Remove what has come back, this time with tombstones: what it was too many beside is cut off. */
-static enum store_rc drop_risen(struct file_store *fs, const struct live_runs *l)
+static enum store_rc drop_risen(struct file_store *fs, const struct live_ranges *l)
 {
-    struct live_run r;
+    struct live_range r;
     enum store_rc rc = STORE_OK;
     size_t k = 0;
-    for (uint64_t from = 0; rc == STORE_OK && next_live_run(fs, from, &r); from = r.last + 1) {
+    for (uint64_t from = 0; rc == STORE_OK && next_live_range(fs, from, &r); from = r.last + 1) {
         for (uint64_t seq = r.first; rc == STORE_OK && seq <= r.last; seq++) {
-            while (k < l->count && l->run[k].last < seq)
+            while (k < l->count && l->range[k].last < seq)
                 k++;
-            if (k == l->count || seq < l->run[k].first)
+            if (k == l->count || seq < l->range[k].first)
                 rc = fs_remove_message(fs, block_of(fs, seq), seq, REMOVAL_TOMBSTONE);
         }
     }
@@ -242,7 +242,7 @@ static enum store_rc drop_risen(struct file_store *fs, const struct live_runs *l
 }
 
 /* Reloads from files that end at c->last. Limits wait: what has come back must not crowd out what lives. */
-static enum store_rc reload_cut(struct file_store *fs, const struct live_runs *l)
+static enum store_rc reload_cut(struct file_store *fs, const struct live_ranges *l)
 {
     struct store_limits limits = fs->limits;
     bool was_over = fs->over_limits;
@@ -288,7 +288,7 @@ enum store_rc fs_truncate(struct store *s, uint64_t last, int64_t now, size_t, s
         return reset(fs, now);
     fs_unlist_lost_range(fs, last + 1, UINT64_MAX);
     struct cut c = {.last = last};
-    struct live_runs live = {0};
+    struct live_ranges live = {0};
     rc = note_live(fs, last, &live);
     if (rc == STORE_OK && last < fs->last) {
         rc = cut_files(fs, &c);
@@ -298,6 +298,6 @@ enum store_rc fs_truncate(struct store *s, uint64_t last, int64_t now, size_t, s
     }
     buf_free(&c.kept);
     buf_free(&c.beyond);
-    free(live.run);
+    free(live.range);
     return rc;
 }

@@ -20,11 +20,11 @@
 /* ---- match.c ---- */
 
 struct matcher matcher_of(const struct file_store *, struct store_filter);
-/* Moves *at up to the first sequence of the block that may match. Returns the last sequence of the run that
+/* Moves *at up to the first sequence of the block that may match. Returns the last sequence of the range that
  * begins there; *at is above the block's last if there is none. Reads no file. */
 uint64_t sieve_up(struct sieve *, const struct block *, uint64_t *at);
-/* Works like sieve_up, downwards. Returns the run's first sequence. *at is below the block's first if there
- * is no run. */
+/* Works like sieve_up, downwards. Returns the range's first sequence. *at is below the block's first if there
+ * is no range. */
 uint64_t sieve_down(struct sieve *, const struct block *, uint64_t *at);
 /* Returns true with the i-th message of the image if that is live and matches. */
 bool take_match(const struct block *, const struct image *, size_t i, const struct matcher *,

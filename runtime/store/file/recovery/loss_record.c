@@ -5,20 +5,20 @@
  * still count the messages that they lack. */
 static void forget_found(struct file_store *fs, struct store_range r)
 {
-    struct store_range run;
-    for (const struct block *b; (b = fs_live_run(fs, r.first, &run)) != NULL && run.first <= r.last;
-         r.first = run.last + 1) {
+    struct store_range live;
+    for (const struct block *b; (b = fs_live_range(fs, r.first, &live)) != NULL && live.first <= r.last;
+         r.first = live.last + 1) {
         if (!b->damaged)
-            fs_unlist_lost_range(fs, run.first, run.last);
+            fs_unlist_lost_range(fs, live.first, live.last);
     }
 }
 
 void fs_bound_losses(struct file_store *fs)
 {
-    struct store_range run;
+    struct store_range live;
     uint64_t first, last;
     for (uint64_t from = 0; seqset_next_run(&fs->repair.unbounded, from, &first, &last); from = first + 1) {
-        last = fs_live_run(fs, first, &run) != NULL ? run.first - 1 : fs->last;
+        last = fs_live_range(fs, first, &live) != NULL ? live.first - 1 : fs->last;
         if (first <= last)
             fs_add_lost(fs, first, last, 0);
     }
@@ -32,10 +32,10 @@ void fs_bound_losses(struct file_store *fs)
  * if there is no such block. */
 static bool skip_restored_block(struct file_store *fs, struct store_range *lost)
 {
-    struct store_range run;
+    struct store_range live;
     struct image *m;
-    struct block *b = fs_live_run(fs, lost->first, &run);
-    if (b == NULL || run.first > lost->last || block_load(b, &m) != STORE_OK || b->damaged)
+    struct block *b = fs_live_range(fs, lost->first, &live);
+    if (b == NULL || live.first > lost->last || block_load(b, &m) != STORE_OK || b->damaged)
         return false;
     if (lost->first < b->base)
         fs_relist_lost(fs, lost->first, b->base - 1);
@@ -50,7 +50,7 @@ void fs_restore_losses(struct file_store *fs, const struct listed_losses *l)
     for (size_t i = 0; i < l->count; i++) {
         struct store_range r = {l->ranges[i].first,
                                 l->ranges[i].last < fs->last ? l->ranges[i].last : fs->last};
-        struct store_range run;
+        struct store_range live;
         struct image *m;
         while (fs_awaits_files(fs) && skip_restored_block(fs, &r))
             returned = true;
@@ -58,8 +58,8 @@ void fs_restore_losses(struct file_store *fs, const struct listed_losses *l)
             continue;
         /* index.db may be older than the damage, or the record of the loss older than the repair. Loading the
          * block decides. */
-        struct block *b = fs_live_run(fs, r.first, &run);
-        bool decided = b == NULL || run.first > r.last || block_load(b, &m) == STORE_OK;
+        struct block *b = fs_live_range(fs, r.first, &live);
+        bool decided = b == NULL || live.first > r.last || block_load(b, &m) == STORE_OK;
         fs_relist_lost(fs, r.first, r.last);
         if (decided)
             forget_found(fs, r);

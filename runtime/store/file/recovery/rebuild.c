@@ -190,7 +190,7 @@ static enum salvage_rc next_record(struct salvage *s, const struct block *b, str
 
 /* Returns whether the records from the hole on were stored within a second, and so can be of one write. `s`
  * follows the hole. */
-static bool is_one_burst(const struct damage *hole, struct salvage s)
+static bool may_be_one_write(const struct damage *hole, struct salvage s)
 {
     struct record r;
     struct damage d;
@@ -217,7 +217,7 @@ static bool ends_at_hole(const struct rebuild *rb, const struct block *b, const 
     return !fs->repair.has_peers && !b->compressed &&
            inventory_may_be_unsynced(fs, b->index, d->at, b->last > rb->floor ? b->last : rb->floor) &&
            (fs->is_copy || (fs->sync != STORE_SYNC_INTERVAL && storage_follows_crash(fs->host.port) &&
-                            is_one_burst(d, *rest)));
+                            may_be_one_write(d, *rest)));
 }
 
 /* One pass over a block: check, count, collect subjects and tombstones, find damage. */
@@ -512,7 +512,7 @@ static void recount_lost(struct file_store *fs)
     uint64_t first, last;
     for (size_t i = 0; i < fs->block_count; i++) {
         const struct block *b = fs->blocks[i];
-        for (uint64_t from = b->first; fs->lost.count > 0 && block_live_run(b, from, &first, &last);
+        for (uint64_t from = b->first; fs->lost.count > 0 && block_live_range(b, from, &first, &last);
              from = last + 1)
             fs_unlist_lost_range(fs, first, last);
     }

@@ -160,12 +160,12 @@ enum store_rc fs_write_at_close(struct file_store *fs, const char *name, slice b
 {
     char path[DISK_PATH_MAX];
     files_path(path, fs->msgs, name);
-    return fs_shares_stop(fs) && bytes.len <= EDITED_MAX
+    return fs_leaves_fsyncs_to_stop(fs) && bytes.len <= EDITED_MAX
                ? files_rc(storage_put_later(fs->host.port, path, bytes))
                : files_write(fs->host.disk, path, bytes, fs->msgs);
 }
 
-bool fs_shares_stop(const struct file_store *fs)
+bool fs_leaves_fsyncs_to_stop(const struct file_store *fs)
 {
     return storage_is_stopping(fs->host.port) && !storage_is_scarce(storage_of(fs->host.port));
 }
@@ -432,7 +432,7 @@ static int find_file(struct block *b)
 static void report_lost(const struct block *b)
 {
     uint64_t first, last, bytes = b->bytes;
-    for (uint64_t from = b->first; block_live_run(b, from, &first, &last); from = last + 1) {
+    for (uint64_t from = b->first; block_live_range(b, from, &first, &last); from = last + 1) {
         fs_add_lost(b->fs, first, last, bytes);
         bytes = 0;
     }

@@ -125,7 +125,7 @@ enum store_rc fs_renew_block(struct file_store *, uint32_t number, uint64_t size
  * flight. */
 enum store_rc fs_renew_suspects(struct file_store *);
 /* Copies the blocks that the start could not copy, if the disk has room now. */
-void doubt_renew_rest(struct file_store *);
+void doubt_copy_remaining_blocks(struct file_store *);
 /* Waits until the store has no job in flight. */
 enum store_rc fs_wait_idle(struct file_store *);
 /* Rolls back an operation that has failed halfway. As after a failed write, all changes that are not durable
@@ -214,7 +214,8 @@ void inventory_note_direct(const struct block *, uint64_t at);
 void inventory_submit(struct file_store *);
 /* Allows another write after a failure. Returns true if changes wait for the next commit. */
 bool inventory_maintain(struct file_store *);
-bool inventory_has_work(const struct file_store *); /* Changes wait, even if they cannot be written now. */
+/* Changes to blocks.db wait, even if they cannot be written now. */
+bool inventory_has_work(const struct file_store *);
 /* Updates blocks.db so that it no longer requires the blocks that have left the store, or the sizes of those
  * with `shrinks` set. The upkeep job must not be in flight before the call. If this call starts that job, the
  * caller waits for it and calls again. */
@@ -272,7 +273,7 @@ enum store_rc fs_write_index(struct file_store *);
 enum store_rc fs_encode_index(struct file_store *, struct byte_buf *out);
 /* Returns true if the server stops, and the store leaves the fsyncs of its close to the storage
  * (store/storage_stop.h). It does not on a full disk, where the journal may fail. */
-bool fs_shares_stop(const struct file_store *);
+bool fs_leaves_fsyncs_to_stop(const struct file_store *);
 /* Replaces a file in msgs/ for a store that closes. The file is durable when the server has stopped. */
 enum store_rc fs_write_at_close(struct file_store *, const char *name, slice bytes);
 bool fs_index_is_large(const struct file_store *);

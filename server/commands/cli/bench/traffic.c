@@ -36,7 +36,7 @@ static struct {
     uint64_t window, random;
     int64_t start, now;
     struct latency latency;
-} run;
+} bench;
 
 static uint64_t smaller(uint64_t a, uint64_t b)
 {
@@ -45,7 +45,7 @@ static uint64_t smaller(uint64_t a, uint64_t b)
 
 static double seconds(void)
 {
-    return (double)(run.now - run.start) / (double)NS_PER_SECOND;
+    return (double)(bench.now - bench.start) / (double)NS_PER_SECOND;
 }
 
 /* ---- receiving ---- */
@@ -54,7 +54,7 @@ static void check_status(struct wire *, const struct codec_server_msg *m)
 {
     slice status = slice_from(slice_first(m->payload, m->hdr_size), strlen("NATS/1.0"));
     if (slice_starts(status, SLICE_LIT(" 503")))
-        cli_fail(CLI_NO_REPLY, "no responders on %.*s", CLI_S(run.t->subject));
+        cli_fail(CLI_NO_REPLY, "no responders on %.*s", CLI_S(bench.t->subject));
     if (slice_starts(status, SLICE_LIT(" ")))
         cli_fail(CLI_FAILED, "the server has replied with status %s", cli_str(cli_split(&status, '\n')));
 }
@@ -70,7 +70,7 @@ static void check_ack(struct wire *w, const struct codec_server_msg *m)
     check_status(w, m);
     api_check(m->payload, SLICE_LIT("a message was refused"));
     if (json_get_int(m->payload, "seq") == 0)
-        cli_fail(CLI_FAILED, "a reply on %.*s is not from a stream", CLI_S(run.t->subject));
+        cli_fail(CLI_FAILED, "a reply on %.*s is not from a stream", CLI_S(bench.t->subject));
     cli_scope_end(outer);
 }
 
@@ -85,13 +85,13 @@ static void on_pulled_message(struct wire *w, const struct codec_server_msg *m)
     struct client *c = (struct client *)w;
     if (m->reply.len == 0) { /* a status, or the reply to an ack */
         check_status(w, m);
-        c->acked = smaller(c->acked + run.t->batch, c->pulled);
+        c->acked = smaller(c->acked + bench.t->batch, c->pulled);
         return;
     }
-    bool last = ++c->pulled % run.t->batch == 0 || c->pulled == c->quota;
-    if (run.t->acks == ACKS_NONE)
+    bool last = ++c->pulled % bench.t->batch == 0 || c->pulled == c->quota;
+    if (bench.t->acks == ACKS_NONE)
         c->acked = c->pulled;
-    else if (last || run.t->acks == ACKS_EXPLICIT)
+    else if (last || bench.t->acks == ACKS_EXPLICIT)
         wire_frame(&w->out, m->reply, last ? c->inbox : SLICE_EMPTY, 0, SLICE_EMPTY);
 }
 
@@ -100,18 +100,18 @@ static void on_pulled_message(struct wire *w, const struct codec_server_msg *m)
 static uint64_t received(void)
 {
     uint64_t least = UINT64_MAX, sum = 0;
-    for (size_t i = run.t->senders; i < run.count; i++) {
-        least = smaller(least, run.clients[i].wire.messages);
-        sum += run.clients[i].wire.messages;
+    for (size_t i = bench.t->senders; i < bench.count; i++) {
+        least = smaller(least, bench.clients[i].wire.messages);
+        sum += bench.clients[i].wire.messages;
     }
-    return run.t->kind == TRAFFIC_FAN_OUT ? least : sum;
+    return bench.t->kind == TRAFFIC_FAN_OUT ? least : sum;
 }
 
 /* Counts the client's newly confirmed messages, and records their latencies. Replies are assumed to arrive in
  * the order of their requests. */
 static void confirm(struct client *c)
 {
-    enum traffic_kind kind = run.t->kind;
+    enum traffic_kind kind = bench.t->kind;
     uint64_t reached = kind == TRAFFIC_FAN_OUT ? received()
                        : kind == TRAFFIC_PULL  ? c->acked
                                                : c->wire.messages;
@@ -123,9 +123,9 @@ static void confirm(struct client *c)
         if (end <= c->confirmed)
             return;
         for (; c->pace.rate > 0 && c->confirmed < end; c->confirmed++)
-            latency_add(&run.latency, (int64_t)((seconds() - pace_due(c->pace, c->confirmed)) * 1e9), 1);
+            latency_add(&bench.latency, (int64_t)((seconds() - pace_due(c->pace, c->confirmed)) * 1e9), 1);
         if (c->confirmed < end)
-            latency_add(&run.latency, run.now - b->time, end - c->confirmed);
+            latency_add(&bench.latency, bench.now - b->time, end - c->confirmed);
         c->confirmed = end;
         c->first_burst += end == b->end;
     }
@@ -141,13 +141,14 @@ static void write_digits(uint8_t *to, size_t digits, uint64_t n)
 
 static void number_frames(const struct client *c, uint8_t *frames, uint64_t count)
 {
-    const struct traffic *t = run.t;
-    size_t headers_at = run.frame_size - strlen("\r\n") - t->payload.len - t->headers.len;
-    for (uint64_t i = 0; i < count; i++, frames += run.frame_size) {
-        uint64_t n = (c->sent + i) * t->senders + (uint64_t)(c - run.clients);
-        run.random = run.random * UINT64_C(6364136223846793005) + 1;
+    const struct traffic *t = bench.t;
+    size_t headers_at = bench.frame_size - strlen("\r\n") - t->payload.len - t->headers.len;
+    for (uint64_t i = 0; i < count; i++, frames += bench.frame_size) {
+        uint64_t n = (c->sent + i) * t->senders + (uint64_t)(c - bench.clients);
+        bench.random = bench.random * UINT64_C(6364136223846793005) + 1;
         if (t->keys > 0)
-            write_digits(frames + run.key_at, KEY_DIGITS, (t->random_keys ? run.random >> 24 : n) % t->keys);
+            write_digits(frames + bench.key_at, KEY_DIGITS,
+                         (t->random_keys ? bench.random >> 24 : n) % t->keys);
         for (size_t k = 0; k < t->number_count; k++)
             write_digits(frames + headers_at + t->numbers[k], TRAFFIC_NUMBER_DIGITS, n + 1);
     }
@@ -156,12 +157,13 @@ static void number_frames(const struct client *c, uint8_t *frames, uint64_t coun
 /* Returns how many messages the sender could send now, if they were due. */
 static uint64_t sendable_count(const struct client *c)
 {
-    uint64_t free = run.window - (c->sent - c->confirmed), left = c->quota - c->sent;
+    uint64_t free = bench.window - (c->sent - c->confirmed), left = c->quota - c->sent;
     if (c->next_burst - c->first_burst == BURSTS || c->wire.out.len >= BURST_BYTES)
         return 0;
-    if (run.t->kind == TRAFFIC_PULL) /* As in the client libraries, a pull does not wait for earlier acks. */
-        return c->sent - c->pulled + run.t->batch <= run.window ? smaller(left, run.t->batch) : 0;
-    return smaller(smaller(free, left), c->block.len / run.frame_size);
+    if (bench.t->kind ==
+        TRAFFIC_PULL) /* As in the client libraries, a pull does not wait for earlier acks. */
+        return c->sent - c->pulled + bench.t->batch <= bench.window ? smaller(left, bench.t->batch) : 0;
+    return smaller(smaller(free, left), c->block.len / bench.frame_size);
 }
 
 static void send_burst(struct client *c)
@@ -173,18 +175,18 @@ static void send_burst(struct client *c)
     if (n == 0)
         return;
     size_t at = c->wire.out.len;
-    if (run.t->kind == TRAFFIC_PULL) {
+    if (bench.t->kind == TRAFFIC_PULL) {
         snprintf(request, sizeof request, "{\"batch\":%llu}", (unsigned long long)n);
-        wire_frame(&c->wire.out, run.t->subject, c->inbox, 0, slice_str(request));
+        wire_frame(&c->wire.out, bench.t->subject, c->inbox, 0, slice_str(request));
     } else {
-        codec_out_put(&c->wire.out, slice_first(c->block, (size_t)n * run.frame_size));
+        codec_out_put(&c->wire.out, slice_first(c->block, (size_t)n * bench.frame_size));
     }
-    if (run.t->keys + run.t->number_count > 0)
+    if (bench.t->keys + bench.t->number_count > 0)
         number_frames(c, c->wire.out.ptr + at, n);
-    if (run.t->kind == TRAFFIC_PUBLISH)
+    if (bench.t->kind == TRAFFIC_PUBLISH)
         wire_ping(&c->wire);
     c->sent += n;
-    c->bursts[c->next_burst++ % BURSTS] = (struct burst){c->sent, run.now};
+    c->bursts[c->next_burst++ % BURSTS] = (struct burst){c->sent, bench.now};
 }
 
 /* ---- the loop ---- */
@@ -192,27 +194,27 @@ static void send_burst(struct client *c)
 /* Writes, waits for at most `ns`, and reads. */
 static void poll_clients(int64_t ns, bool sending)
 {
-    for (size_t i = 0; i < run.count; i++) {
-        struct client *c = &run.clients[i];
+    for (size_t i = 0; i < bench.count; i++) {
+        struct client *c = &bench.clients[i];
         wire_write(&c->wire);
-        run.fds[i] = (struct pollfd){c->wire.socket.fd, c->wire.out.len > 0 ? POLLIN | POLLOUT : POLLIN, 0};
-        if (sending && i < run.t->senders && sendable_count(c) > 0) {
+        bench.fds[i] = (struct pollfd){c->wire.socket.fd, c->wire.out.len > 0 ? POLLIN | POLLOUT : POLLIN, 0};
+        if (sending && i < bench.t->senders && sendable_count(c) > 0) {
             double due = c->pace.rate > 0 ? (pace_due(c->pace, c->sent) - seconds()) * 1e9 : 0;
             ns = due <= 0 ? 0 : due < (double)ns ? (int64_t)due : ns;
         }
     }
-    int ready = ppoll(run.fds, run.count, &(struct timespec){.tv_nsec = (long)ns}, NULL);
+    int ready = ppoll(bench.fds, bench.count, &(struct timespec){.tv_nsec = (long)ns}, NULL);
     interrupt_check();
-    for (size_t i = 0; ready > 0 && i < run.count; i++) {
-        if ((run.fds[i].revents & ~POLLOUT) != 0)
-            wire_read(&run.clients[i].wire);
+    for (size_t i = 0; ready > 0 && i < bench.count; i++) {
+        if ((bench.fds[i].revents & ~POLLOUT) != 0)
+            wire_read(&bench.clients[i].wire);
     }
-    run.now = cli_now();
+    bench.now = cli_now();
 }
 
 static void prepare_sender(struct client *c, size_t index)
 {
-    const struct traffic *t = run.t;
+    const struct traffic *t = bench.t;
     bool has_replies = t->kind != TRAFFIC_PUBLISH && t->kind != TRAFFIC_FAN_OUT;
     struct codec_out message = cli_buffer(), frame = cli_buffer();
     c->quota = t->count / t->senders + (index < t->count % t->senders);
@@ -228,10 +230,10 @@ static void prepare_sender(struct client *c, size_t index)
     codec_out_put(&message, t->kind == TRAFFIC_PULL ? SLICE_EMPTY : t->payload);
     wire_frame(&frame, t->keys > 0 ? cli_format("%.*s.%0*d", CLI_S(t->subject), KEY_DIGITS, 0) : t->subject,
                c->inbox, t->headers.len, codec_out_slice(&message));
-    run.frame_size = frame.len;
-    run.key_at = strlen(t->headers.len > 0 ? "HPUB ." : "PUB .") + t->subject.len;
-    run.window = t->window > 0 ? t->window : WINDOW_BYTES / frame.len + 2;
-    size_t size = (size_t)smaller(run.window, BURST_BYTES / frame.len + 1) * frame.len;
+    bench.frame_size = frame.len;
+    bench.key_at = strlen(t->headers.len > 0 ? "HPUB ." : "PUB .") + t->subject.len;
+    bench.window = t->window > 0 ? t->window : WINDOW_BYTES / frame.len + 2;
+    size_t size = (size_t)smaller(bench.window, BURST_BYTES / frame.len + 1) * frame.len;
     uint8_t *block = cli_alloc(size);
     for (size_t at = 0; at < size; at += frame.len)
         memcpy(block + at, frame.ptr, frame.len);
@@ -241,9 +243,9 @@ static void prepare_sender(struct client *c, size_t index)
 /* Returns after the server has all subscriptions. */
 static void open_clients(void)
 {
-    const struct traffic *t = run.t;
-    for (size_t i = 0; i < run.count; i++) {
-        struct client *c = &run.clients[i];
+    const struct traffic *t = bench.t;
+    for (size_t i = 0; i < bench.count; i++) {
+        struct client *c = &bench.clients[i];
         interrupt_check();
         wire_open(&c->wire);
         if (i < t->senders) {
@@ -255,8 +257,8 @@ static void open_clients(void)
         }
         wire_ping(&c->wire);
     }
-    for (size_t i = 0; i < run.count; run.clients[i++].wire.pongs = 0) {
-        for (int64_t deadline = connection_deadline(); run.clients[i].wire.pongs == 0;
+    for (size_t i = 0; i < bench.count; bench.clients[i++].wire.pongs = 0) {
+        for (int64_t deadline = connection_deadline(); bench.clients[i].wire.pongs == 0;
              poll_clients(TICK, false)) {
             if (cli_now() > deadline)
                 cli_fail(CLI_NO_REPLY, "the server has not confirmed a subscription within the timeout");
@@ -274,21 +276,22 @@ static int64_t processor_time(void)
 static void show_progress(uint64_t done)
 {
     char text[128];
-    double by_count = (double)done / (double)run.t->count,
-           by_time = run.t->duration > 0 ? (double)(run.now - run.start) / (double)run.t->duration : 0;
-    snprintf(text, sizeof text, "%s: %.0f/s", run.t->title, (double)done / seconds());
+    double by_count = (double)done / (double)bench.t->count,
+           by_time =
+               bench.t->duration > 0 ? (double)(bench.now - bench.start) / (double)bench.t->duration : 0;
+    snprintf(text, sizeof text, "%s: %.0f/s", bench.t->title, (double)done / seconds());
     output_progress_of(by_count > by_time ? by_count : by_time, slice_str(text));
 }
 
 /* Returns the number of confirmed messages. */
 static uint64_t send_until_done(void)
 {
-    const struct traffic *t = run.t;
+    const struct traffic *t = bench.t;
     uint64_t before = 0;
-    for (int64_t shown = run.start, active = run.start;;) {
-        bool over = t->duration > 0 && run.now - run.start >= t->duration;
+    for (int64_t shown = bench.start, active = bench.start;;) {
+        bool over = t->duration > 0 && bench.now - bench.start >= t->duration;
         uint64_t done = t->senders == 0 ? received() : 0, open = 0;
-        for (struct client *c = run.clients; c < run.clients + t->senders; c++) {
+        for (struct client *c = bench.clients; c < bench.clients + t->senders; c++) {
             confirm(c);
             if (!over)
                 send_burst(c);
@@ -297,14 +300,14 @@ static uint64_t send_until_done(void)
         }
         if (open == 0 && (over || done >= t->count))
             return done;
-        active = done > before || open == 0 ? run.now : active;
+        active = done > before || open == 0 ? bench.now : active;
         before = done;
-        if (run.now - active > settings_get()->timeout)
+        if (bench.now - active > settings_get()->timeout)
             cli_fail(CLI_NO_REPLY, "%s: %llu messages were not confirmed within the timeout", t->title,
                      (unsigned long long)open);
-        if (run.now - shown > TICK) {
+        if (bench.now - shown > TICK) {
             show_progress(done);
-            shown = run.now;
+            shown = bench.now;
         }
         poll_clients(TICK, !over);
     }
@@ -312,12 +315,12 @@ static uint64_t send_until_done(void)
 
 struct measurement traffic_run(const struct traffic *t)
 {
-    memset(&run, 0, sizeof run);
-    run.t = t;
-    run.count = t->senders + t->receivers;
-    run.clients = cli_alloc(run.count * sizeof *run.clients);
-    run.fds = cli_alloc(run.count * sizeof *run.fds);
-    /* The command's main connection would leave the server's PINGs without a reply during the run. */
+    memset(&bench, 0, sizeof bench);
+    bench.t = t;
+    bench.count = t->senders + t->receivers;
+    bench.clients = cli_alloc(bench.count * sizeof *bench.clients);
+    bench.fds = cli_alloc(bench.count * sizeof *bench.fds);
+    /* The command's main connection would leave the server's PINGs without a reply during the load. */
     connection_close();
     open_clients();
     if (t->rate > 0) /* The default lets a timer be 50 microseconds late. */
@@ -327,21 +330,21 @@ struct measurement traffic_run(const struct traffic *t)
     while (t->senders == 0 && received() == 0)
         poll_clients(TICK, false);
     int64_t processor = processor_time();
-    run.start = run.now = cli_now();
+    bench.start = bench.now = cli_now();
     struct measurement m = {.messages = send_until_done() * (t->kind == TRAFFIC_FAN_OUT ? t->receivers : 1)};
     m.processor = processor_time() - processor;
-    m.elapsed = (t->senders > 0 ? run.now : cli_now()) - run.start;
+    m.elapsed = (t->senders > 0 ? bench.now : cli_now()) - bench.start;
     m.bytes =
-        m.messages * (t->senders == 0 ? run.clients[0].wire.last.size : t->headers.len + t->payload.len);
-    m.p50 = latency_quantile(&run.latency, 0.5);
-    m.p90 = latency_quantile(&run.latency, 0.9);
-    m.p99 = latency_quantile(&run.latency, 0.99);
-    m.p999 = latency_quantile(&run.latency, 0.999);
-    m.most = run.latency.most;
+        m.messages * (t->senders == 0 ? bench.clients[0].wire.last.size : t->headers.len + t->payload.len);
+    m.p50 = latency_quantile(&bench.latency, 0.5);
+    m.p90 = latency_quantile(&bench.latency, 0.9);
+    m.p99 = latency_quantile(&bench.latency, 0.99);
+    m.p999 = latency_quantile(&bench.latency, 0.999);
+    m.most = bench.latency.most;
     output_progress_end();
-    for (size_t i = 0; i < run.count; i++) {
-        wire_write(&run.clients[i].wire); /* Send the last replies. */
-        wire_close(&run.clients[i].wire);
+    for (size_t i = 0; i < bench.count; i++) {
+        wire_write(&bench.clients[i].wire); /* Send the last replies. */
+        wire_close(&bench.clients[i].wire);
     }
     return m;
 }

@@ -144,8 +144,9 @@ static slice without_unmet_limits(const struct item *s, slice config, const stru
                : config;
 }
 
-/* An origin's max_msg_size can be raised above that of its copy, but no such copy can be created. */
-static slice without_unmet_size(const struct item *s, slice config, const struct json_index *sizes)
+/* Omits a max_msg_size with which the stream could not be created. An origin's can be raised above that of
+ * its mirror or source, but a new one must not have a lower limit. */
+static slice without_low_size_limit(const struct item *s, slice config, const struct json_index *sizes)
 {
     const slice mirror = json_get(config, "mirror");
     const int64_t own = json_get_int(config, "max_msg_size");
@@ -166,7 +167,8 @@ static void export_stream(const struct listed *stream, const struct json_index *
     const char *name = cli_str(stream->name);
     const struct item s = item_of_stream(name);
     const struct listed *consumers = sorted(item_infos(name), "durable_name");
-    const slice config = without_unmet_limits(&s, without_unmet_size(&s, stream->config, sizes), consumers);
+    const slice config =
+        without_unmet_limits(&s, without_low_size_limit(&s, stream->config, sizes), consumers);
     for (const struct listed *c = consumers; c->name.len > 0; c++) {
         if (!is_exported(c))
             continue;

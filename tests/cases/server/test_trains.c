@@ -1,6 +1,7 @@
-/* Bursts with the same receivers are delivered as runs (delivery/run.h), with the results of single messages.
+/* Bursts with the same receivers are delivered as trains (delivery/train.h), with the results of single
+ * messages.
  */
-#include "delivery/run.h"
+#include "delivery/train.h"
 #include "sim/sim_frame.h"
 #include "sim/sim_server.h"
 #include "unit.h"
@@ -11,14 +12,14 @@ enum { BURST = 300 };
 
 static struct sim_server *server, *far_server;
 static struct sim_client *publisher;
-static size_t in_runs;
+static size_t in_trains;
 
-__typeof__(delivery_run_publish) __real_delivery_run_publish, __wrap_delivery_run_publish;
-uint64_t __wrap_delivery_run_publish(struct delivery *d, struct origin *from, struct account *a,
-                                     struct message_run run)
+__typeof__(delivery_train_publish) __real_delivery_train_publish, __wrap_delivery_train_publish;
+uint64_t __wrap_delivery_train_publish(struct delivery *d, struct origin *from, struct account *a,
+                                       struct message_train train)
 {
-    in_runs += run.count;
-    return __real_delivery_run_publish(d, from, a, run);
+    in_trains += train.count;
+    return __real_delivery_train_publish(d, from, a, train);
 }
 
 static void start(const char *more)
@@ -27,7 +28,7 @@ static void start(const char *more)
     snprintf(config, sizeof config, "host: \"10.0.0.1\"\n%s\n", more);
     server = sim_server_with_disk(1, 2, config);
     publisher = sim_client_new(server, true);
-    in_runs = 0;
+    in_trains = 0;
 }
 
 static struct sim_client *subscriber(const char *lines)
@@ -67,7 +68,7 @@ static void each_subscriber_and_one_member_get_each_message(void)
     struct sim_client *first = subscriber("SUB a q 1\r\n"), *second = subscriber("SUB * q 1\r\n");
     burst("a");
     sim_client_sync(publisher);
-    CU_ASSERT(in_runs > BURST / 2);
+    CU_ASSERT(in_trains > BURST / 2);
     CU_ASSERT_EQUAL(take_in_order(all, plain), BURST);
     CU_ASSERT_EQUAL(take_in_order(limited, plain), 70);
     CU_ASSERT_EQUAL(take_in_order(leaving, queued), 5);
@@ -125,7 +126,7 @@ static void a_pedantic_client_gets_an_error_for_each_invalid_subject(void)
         sim_client_send(publisher, n % 30 == 0 ? "PUB a.*.%u 0\r\n\r\n" : "PUB a.b.%u 0\r\n\r\n", n);
     CU_ASSERT_EQUAL(sim_client_count(publisher, "Invalid Publish Subject"), BURST / 30);
     CU_ASSERT_EQUAL(sim_client_count(c, "MSG a.b."), BURST - BURST / 30);
-    CU_ASSERT(in_runs > BURST / 2);
+    CU_ASSERT(in_trains > BURST / 2);
     sim_server_free(server);
 }
 
@@ -141,7 +142,7 @@ static void a_weighted_mapping_decides_for_each_message(void)
         sim_client_sync(publisher);
         unsigned count = sim_client_count(c, "MSG ");
         CU_ASSERT(count > BURST / 3 && count < 2 * BURST / 3);
-        CU_ASSERT_EQUAL(in_runs, 0);
+        CU_ASSERT_EQUAL(in_trains, 0);
         sim_server_free(server);
     }
 }
@@ -168,12 +169,12 @@ static void burst_to_stream(const char *options)
     sim_server_free(server);
 }
 
-static void a_stream_takes_runs_unless_they_could_fill_its_queue(void)
+static void a_stream_takes_trains_unless_they_could_fill_its_queue(void)
 {
     burst_to_stream("jetstream { store_dir: \"/store\" }");
-    CU_ASSERT(in_runs > BURST / 2);
+    CU_ASSERT(in_trains > BURST / 2);
     burst_to_stream("jetstream { store_dir: \"/store\", max_buffered_msgs: 128 }");
-    CU_ASSERT_EQUAL(in_runs, 0);
+    CU_ASSERT_EQUAL(in_trains, 0);
 }
 
 /* Message n goes to a.K.x, where K is n modulo 50. */
@@ -183,7 +184,7 @@ static void varied_burst(void)
         sim_client_send(publisher, "PUB a.%u.x inbox 3\r\n%03u\r\n", n % 50, n);
 }
 
-static void a_run_ends_at_a_subject_with_other_receivers(void)
+static void a_train_ends_at_a_subject_with_other_receivers(void)
 {
     unsigned all[BURST + 1] = {0}, some[BURST + 1] = {0};
     start("");
@@ -191,7 +192,7 @@ static void a_run_ends_at_a_subject_with_other_receivers(void)
     varied_burst();
     sim_client_send(publisher, "PUB a.1.y 1\r\n1\r\n");
     sim_client_sync(publisher);
-    CU_ASSERT(in_runs > BURST / 2);
+    CU_ASSERT(in_trains > BURST / 2);
     CU_ASSERT_EQUAL(take_in_order(wide, all), BURST);
     CU_ASSERT_EQUAL(take_in_order(narrow, some), BURST / 50);
     for (unsigned n = 1; n <= BURST; n++)
@@ -199,7 +200,7 @@ static void a_run_ends_at_a_subject_with_other_receivers(void)
     sim_server_free(server);
 }
 
-static void permissions_hold_for_each_subject_of_a_run(void)
+static void permissions_hold_for_each_subject_of_a_train(void)
 {
     unsigned seen[BURST + 1] = {0};
     start("no_auth_user: u, authorization { users: [{user: u, password: p,"
@@ -208,7 +209,7 @@ static void permissions_hold_for_each_subject_of_a_run(void)
     sim_client_send(publisher, "SUB inbox 1\r\n");
     varied_burst();
     CU_ASSERT_EQUAL(sim_client_count(publisher, "503\r\nNats-Subject: a.40.x"), BURST / 50);
-    CU_ASSERT(in_runs > BURST / 2);
+    CU_ASSERT(in_trains > BURST / 2);
     take_in_order(plain, seen);
     take_in_order(member, seen);
     for (unsigned n = 1; n <= BURST; n++)
@@ -222,7 +223,7 @@ static void request(const char *call, const char *body, const char *expected)
     sim_client_expect(publisher, expected);
 }
 
-static void acks_reach_their_consumer_as_runs(void)
+static void acks_reach_their_consumer_as_trains(void)
 {
     start("jetstream { store_dir: \"/store\" }");
     sim_client_send(publisher, "SUB inbox 1\r\n");
@@ -232,17 +233,17 @@ static void acks_reach_their_consumer_as_runs(void)
             "num_pending");
     burst("a");
     request("CONSUMER.MSG.NEXT.S.c", "300", "\r\n300\r\n");
-    in_runs = 0;
+    in_trains = 0;
     for (unsigned n = 2; n <= BURST; n++)
         sim_client_send(publisher, "PUB $JS.ACK.S.c.1.%u.%u.1.0 %s 0\r\n\r\n", n, n,
                         n == BURST ? "inbox" : "");
     sim_client_expect(publisher, "MSG inbox 1 0\r\n");
-    CU_ASSERT(in_runs > BURST / 2);
+    CU_ASSERT(in_trains > BURST / 2);
     request("CONSUMER.INFO.S.c", "", "\"num_ack_pending\":1,");
     sim_server_free(server);
 }
 
-static void mappings_apply_to_each_subject_of_a_run(void)
+static void mappings_apply_to_each_subject_of_a_train(void)
 {
     start("mappings { \"a.20.x\": \"a.new.x\", m: \"a.new.x\", n: \"a.no\" }\nno_auth_user: u\n"
           "authorization { users: [{user: u, password: p, permissions: {publish: {deny: [m, \"a.no\"]}}}] }");
@@ -251,7 +252,7 @@ static void mappings_apply_to_each_subject_of_a_run(void)
     varied_burst();
     burst("n");
     CU_ASSERT_EQUAL(sim_client_count(publisher, "Permissions Violation"), BURST);
-    CU_ASSERT(in_runs > BURST);
+    CU_ASSERT(in_trains > BURST);
     CU_ASSERT_EQUAL(sim_client_count(c, "MSG a.new.x "), BURST + BURST / 50);
     sim_server_free(server);
 }
@@ -293,7 +294,7 @@ static void headers_reach_the_clients_that_take_them(void)
     burst_with_headers("a inbox", "K: v");
     expect_burst(with, "a 1 inbox", true);
     expect_burst(without, "a 1 inbox", false);
-    CU_ASSERT(in_runs > BURST / 2);
+    CU_ASSERT(in_trains > BURST / 2);
     sim_server_free(server);
 }
 
@@ -308,7 +309,7 @@ static void headers_keep_their_effect_in_a_burst(void)
     burst_with_headers("a inbox", "Nats-Msg-Id: 1");
     sim_server_run(server, SECOND);
     CU_ASSERT_EQUAL(sim_client_count(publisher, "duplicate"), BURST / 50 - 1);
-    CU_ASSERT(in_runs > BURST);
+    CU_ASSERT(in_trains > BURST);
     sim_server_free(server);
 }
 
@@ -350,7 +351,7 @@ static void start_with_keys(const char *more)
     for (unsigned n = 1; n <= BURST; n++)
         sim_client_send(publisher, "PUB k.%u %s 3\r\n%03u\r\n", n, n == BURST ? "inbox" : "", n);
     sim_client_expect(publisher, "\"seq\":300}");
-    in_runs = 0;
+    in_trains = 0;
 }
 
 static void ask_for_keys(const char *prefix)
@@ -359,7 +360,7 @@ static void ask_for_keys(const char *prefix)
         sim_client_send(publisher, "PUB $JS.API.%s.k.%u values 0\r\n\r\n", prefix, n);
 }
 
-static void direct_gets_reach_their_stream_as_runs(void)
+static void direct_gets_reach_their_stream_as_trains(void)
 {
     unsigned seen[BURST + 1] = {0};
     start_with_keys("no_auth_user: u, authorization { users: [{user: u, password: p,"
@@ -367,7 +368,7 @@ static void direct_gets_reach_their_stream_as_runs(void)
     struct sim_client *reader = subscriber("SUB values 1\r\n");
     ask_for_keys("DIRECT.GET.S");
     CU_ASSERT_EQUAL(sim_client_count(publisher, "Permissions Violation"), 1);
-    CU_ASSERT(in_runs > BURST / 2);
+    CU_ASSERT(in_trains > BURST / 2);
     sim_server_run(server, SECOND);
     take_in_order(reader, seen);
     for (unsigned n = 1; n <= BURST; n++)
@@ -376,17 +377,17 @@ static void direct_gets_reach_their_stream_as_runs(void)
 }
 
 /* The API's subscription matches all these subjects, but it takes only its own requests. */
-static void the_api_decides_for_each_request_of_a_run(void)
+static void the_api_decides_for_each_request_of_a_train(void)
 {
     start_with_keys("");
     sim_client_send(publisher, "SUB values 2\r\n");
     ask_for_keys("DIRECT.GET.MISSING");
     CU_ASSERT_EQUAL(sim_client_count(publisher, "NATS/1.0 503"), BURST);
-    CU_ASSERT(in_runs > BURST / 2);
-    in_runs = 0;
+    CU_ASSERT(in_trains > BURST / 2);
+    in_trains = 0;
     ask_for_keys("API.DIRECT.GET.S"); /* The screen takes this for a direct get in the domain "API". */
     CU_ASSERT_EQUAL(sim_client_count(publisher, "NATS/1.0 503"), 0);
-    CU_ASSERT(in_runs > BURST / 2);
+    CU_ASSERT(in_trains > BURST / 2);
     ask_for_keys("DIRECT.GET.MISSING");
     request("STREAM.INFO.S", "", "\"messages\":300,");
     sim_server_free(server);
@@ -437,7 +438,7 @@ static void a_payload_never_crosses_a_link_without_its_line(void)
     }
 }
 
-static void runs_cross_each_kind_of_link(void)
+static void trains_cross_each_kind_of_link(void)
 {
     for (enum link_type type = 0; type < LINK_TYPES; type++) {
         struct sim_client *c = remote_subscriber(type, "", "", "SUB a 1\r\n");
@@ -445,7 +446,7 @@ static void runs_cross_each_kind_of_link(void)
         burst_with_headers("a inbox", "K: v");
         expect_burst(c, "a 1", true);
         expect_burst(c, "a 1 inbox", true);
-        CU_ASSERT(in_runs > 2 * BURST);
+        CU_ASSERT(in_trains > 2 * BURST);
         sim_client_send(publisher, "SUB traces 1\r\n");
         cross_the_link();
         burst_with_headers("a", "Nats-Trace-Dest: traces");
@@ -483,7 +484,7 @@ static void the_permissions_of_a_route_hold_for_each_subject(void)
     }
 }
 
-static void a_run_from_a_route_stays_in_its_account(void)
+static void a_train_from_a_route_stays_in_its_account(void)
 {
     start("cluster { name: c, listen: \"10.0.0.1:6222\", pool_size: -1 }\nno_auth_user: u\n"
           "accounts { A { users: [{user: u, password: p}] }, B {} }");
@@ -494,7 +495,7 @@ static void a_run_from_a_route_stays_in_its_account(void)
     for (unsigned n = 1; n <= BURST; n++)
         sim_client_send(peer, "RMSG %s a 3\r\n%03u\r\n", n % 50 == 0 ? "B" : "A", n);
     sim_client_sync(peer);
-    CU_ASSERT(in_runs > BURST / 2);
+    CU_ASSERT(in_trains > BURST / 2);
     CU_ASSERT_EQUAL(sim_client_count(c, "MSG "), BURST - BURST / 50);
     sim_server_free(server);
 }
@@ -516,18 +517,18 @@ static struct sim_client *scripted_leaf(const char *account)
     return leaf;
 }
 
-static void a_leaf_node_gets_only_the_allowed_subjects_of_a_run(void)
+static void a_leaf_node_gets_only_the_allowed_subjects_of_a_train(void)
 {
     struct sim_client *leaf = scripted_leaf("");
     for (unsigned n = 1; n <= BURST; n++)
         sim_client_send(publisher, "PUB a.%u.x 3\r\n%03u\r\n", n % 50, n);
     sim_client_sync(publisher);
-    CU_ASSERT(in_runs > BURST / 2);
+    CU_ASSERT(in_trains > BURST / 2);
     CU_ASSERT_EQUAL(sim_client_count(leaf, "LMSG a."), BURST - BURST / 50);
     sim_server_free(server);
 }
 
-static void a_run_from_a_leaf_node_passes_no_mapping_or_guard(void)
+static void a_train_from_a_leaf_node_passes_no_mapping_or_guard(void)
 {
     static const char *const refused[] = {"a.denied.x 3\r\nbad", "a.1.x 4\r\nlong"};
     for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
@@ -537,7 +538,7 @@ static void a_run_from_a_leaf_node_passes_no_mapping_or_guard(void)
             sim_client_send(leaf, "LMSG a.%u.x 3\r\n%03u\r\n", n % 50, n);
         sim_client_send(leaf, "LMSG %s\r\n", refused[i]);
         cross_the_link();
-        CU_ASSERT(in_runs > BURST / 2);
+        CU_ASSERT(in_trains > BURST / 2);
         CU_ASSERT_EQUAL(sim_client_count(c, "MSG "), BURST - BURST / 50);
         CU_ASSERT_EQUAL(sim_client_count(mapped, "MSG "), BURST / 50);
         CU_ASSERT_PTR_NULL(strstr(sim_client_text(leaf), "LMSG"));
@@ -546,27 +547,27 @@ static void a_run_from_a_leaf_node_passes_no_mapping_or_guard(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(a_leaf_node_gets_only_the_allowed_subjects_of_a_run),
-    UNIT_TEST(a_run_from_a_leaf_node_passes_no_mapping_or_guard),
-    UNIT_TEST(mappings_apply_to_each_subject_of_a_run),
+    UNIT_TEST(a_leaf_node_gets_only_the_allowed_subjects_of_a_train),
+    UNIT_TEST(a_train_from_a_leaf_node_passes_no_mapping_or_guard),
+    UNIT_TEST(mappings_apply_to_each_subject_of_a_train),
     UNIT_TEST(headers_reach_the_clients_that_take_them),
     UNIT_TEST(headers_keep_their_effect_in_a_burst),
-    UNIT_TEST(runs_cross_each_kind_of_link),
+    UNIT_TEST(trains_cross_each_kind_of_link),
     UNIT_TEST(a_group_on_two_servers_gets_each_message_once),
     UNIT_TEST(the_permissions_of_a_route_hold_for_each_subject),
-    UNIT_TEST(a_run_from_a_route_stays_in_its_account),
+    UNIT_TEST(a_train_from_a_route_stays_in_its_account),
     UNIT_TEST(a_payload_never_crosses_a_link_without_its_line),
     UNIT_TEST(each_subscriber_and_one_member_get_each_message),
     UNIT_TEST(a_client_with_two_subscriptions_sees_the_order_of_publication),
     UNIT_TEST(each_request_without_a_receiver_gets_its_status),
     UNIT_TEST(no_message_of_a_burst_passes_a_guard),
-    UNIT_TEST(a_stream_takes_runs_unless_they_could_fill_its_queue),
-    UNIT_TEST(a_run_ends_at_a_subject_with_other_receivers),
-    UNIT_TEST(permissions_hold_for_each_subject_of_a_run),
-    UNIT_TEST(acks_reach_their_consumer_as_runs),
+    UNIT_TEST(a_stream_takes_trains_unless_they_could_fill_its_queue),
+    UNIT_TEST(a_train_ends_at_a_subject_with_other_receivers),
+    UNIT_TEST(permissions_hold_for_each_subject_of_a_train),
+    UNIT_TEST(acks_reach_their_consumer_as_trains),
     UNIT_TEST(acks_with_a_long_domain_reach_their_consumer),
-    UNIT_TEST(direct_gets_reach_their_stream_as_runs),
-    UNIT_TEST(the_api_decides_for_each_request_of_a_run),
+    UNIT_TEST(direct_gets_reach_their_stream_as_trains),
+    UNIT_TEST(the_api_decides_for_each_request_of_a_train),
     UNIT_TEST(a_pedantic_client_gets_an_error_for_each_invalid_subject),
     UNIT_TEST(a_weighted_mapping_decides_for_each_message),
 };
