@@ -82,7 +82,7 @@ static void begin_trace(struct client *c, const struct codec_client_pub *pub, sl
 /* Publishes the message with a header that disables tracing. */
 static void publish_with_tracing_disabled(struct client *c, const struct codec_client_pub *pub, slice payload)
 {
-    struct codec_out text = {.grow = array_grow_out};
+    SCOPED_OUT text = {.grow = array_grow_out};
     struct codec_client_pub p = *pub;
     struct message m = {.data = slice_from(payload, pub->hdr_size)};
     struct message_sizes sizes;
@@ -99,7 +99,6 @@ static void publish_with_tracing_disabled(struct client *c, const struct codec_c
         client_publish_now(c, &p, codec_out_slice(&text), NULL);
     else
         client_log(c, LOG_ERR, "out of memory: a message is lost");
-    free(text.ptr);
 }
 
 /* Returns whether the headers request a trace, and then fills in *ask. A cheap scan runs before the full

@@ -277,13 +277,12 @@ static void put_trace(const struct msg_trace *t, struct delivery *d, slice event
 /* On allocation failure `text` stays empty or fails, so that no partial trace is sent. */
 void msg_trace_take(struct msg_trace *t, struct delivery *d, struct codec_out *text)
 {
-    struct codec_out events = {.grow = array_grow_out};
+    SCOPED_OUT events = {.grow = array_grow_out};
     msg_trace_pause(d);
     if (codec_out_ok(&t->events) && codec_out_ok(&t->fault) && codec_out_ok(&t->rule))
         put_events(t, &events);
     if (events.len > 0 && codec_out_ok(&events))
         put_trace(t, d, codec_out_slice(&events), text);
-    free(events.ptr);
     free(t->events.ptr);
     free(t->fault.ptr);
     free(t->rule.ptr);

@@ -38,12 +38,11 @@ static void replace(struct rewrite *r, slice name, slice identity, slice prefix,
 static void seal_source(void *rewrite, slice name, uint64_t seq, slice identity)
 {
     struct rewrite *r = rewrite;
-    struct byte_buf sealed = {0};
+    SCOPED_BUF sealed = {0};
     if (!is_midge_pseudo_source(name) || identity.len == 0)
         return;
     r->out->failed |= !raft_log_keyring_seal(r->keys, identity, &sealed);
     replace(r, name, identity, SEALED, name, seq, &sealed);
-    buf_free(&sealed);
 }
 
 static void unseal_source(void *rewrite, slice name, uint64_t seq, slice identity)

@@ -411,14 +411,13 @@ static bool take_consumer(void *ctx, const struct codec_json_token *key, enum co
 
 enum store_rc backup_get_remarks(slice json, struct remarks *remarks)
 {
-    struct byte_buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     if (json.len == 0)
         return STORE_OK;
     bool decoded = json.ptr[0] == '"' && take_base64(&bytes, json);
     enum store_rc rc = decoded        ? remarks_read(remarks, buf_view(&bytes))
                        : bytes.failed ? STORE_NO_MEMORY
                                       : STORE_CORRUPT;
-    buf_free(&bytes);
     return rc == STORE_OK || rc == STORE_NO_MEMORY ? rc : STORE_CORRUPT;
 }
 

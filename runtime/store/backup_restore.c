@@ -378,13 +378,12 @@ static enum store_rc check_tar(struct restore *r)
 {
     slice name = r->opt.store.name;
     struct hash_key sum = hash_key_of(name);
-    struct meta_file m;
+    SCOPED_META m = {};
     struct store_keys none = {.info = r->opt.store.keys.info};
     if (!tar_complete(&r->tar))
         return backup_reader_fail(&r->reader, STORE_CORRUPT, "unexpected EOF");
     /* meta.sum is made under the stream's name: of another stream it does not match. */
     enum meta_fault fault = meta_read(r->disk, r->opt.staging, &sum, true, &none, name, &m);
-    meta_free(&m);
     if (fault == META_SUM_DIFFERS)
         return backup_reader_fail(&r->reader, STORE_CORRUPT, "stream names do not match");
     /* Made by hand there may be none, as for the Go server: the store writes it when it opens. */
@@ -414,7 +413,7 @@ static enum store_rc check_tar(struct restore *r)
 static enum store_rc check_tar_consumers(struct restore *r)
 {
     char obs[DISK_PATH_MAX], dir[DISK_PATH_MAX], why[64] = "";
-    struct files_list l;
+    SCOPED_FILES l = {};
     struct disk_stat st;
     enum store_rc rc =
         files_path(obs, r->opt.staging, "obs") ? files_list_dir(r->disk, obs, &l) : STORE_INVALID;
@@ -442,7 +441,6 @@ static enum store_rc check_tar_consumers(struct restore *r)
             (void)backup_reader_fail(&r->reader, rc, "error restoring consumer [\"%s\"]: %s", l.names[i],
                                      why[0] != 0 ? why : store_rc_text(rc));
     }
-    files_free_list(&l);
     return rc;
 }
 

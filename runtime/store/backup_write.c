@@ -228,7 +228,7 @@ static enum store_rc list_gaps(struct backup *b)
 
 static enum store_rc put_amendment(const struct backup *b, bool last, struct byte_buf *out)
 {
-    struct byte_buf json = {0}, all = {0};
+    SCOPED_BUF json = {0}, all = {0};
     backup_put_state(&json, &b->state, b->count, buf_view(&b->sources));
     buf_u64(&all, 0);
     buf_u8(&all, last);
@@ -246,8 +246,6 @@ static enum store_rc put_amendment(const struct backup *b, bool last, struct byt
         buf_u32(out, (uint32_t)part.len << 8 | (rest.len > 0 ? BACKUP_CHUNK_PART : BACKUP_CHUNK_LAST));
         buf_slice(out, part);
     }
-    buf_free(&json);
-    buf_free(&all);
     return out->failed ? STORE_NO_MEMORY : rc;
 }
 

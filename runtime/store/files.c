@@ -360,7 +360,7 @@ void files_free_list(struct files_list *l)
 
 static enum store_rc remove_tree(struct disk *d, const char *dir, unsigned depth)
 {
-    struct files_list l;
+    SCOPED_FILES l = {};
     if (disk_is_link(d, dir))
         return files_rc(disk_unlink(d, dir));
     enum store_rc rc = files_list_dir(d, dir, &l);
@@ -378,7 +378,6 @@ static enum store_rc remove_tree(struct disk *d, const char *dir, unsigned depth
         refused = refusal_is_errno(files_errno(rc)) ? rc : refused;
         rc = rc == STORE_NOT_FOUND || rc == refused ? STORE_OK : rc;
     }
-    files_free_list(&l);
     rc = rc == STORE_OK ? refused : rc;
     return rc == STORE_OK ? files_rc(disk_rmdir(d, dir)) : rc;
 }
@@ -391,7 +390,7 @@ enum store_rc files_remove_tree(struct disk *d, const char *dir)
 
 static enum store_rc sync_tree(struct disk *d, const char *dir, unsigned depth)
 {
-    struct files_list l;
+    SCOPED_FILES l = {};
     enum store_rc rc = files_list_dir(d, dir, &l);
     for (size_t i = 0; rc == STORE_OK && i < l.count; i++) {
         char path[DISK_PATH_MAX];
@@ -399,7 +398,6 @@ static enum store_rc sync_tree(struct disk *d, const char *dir, unsigned depth)
             rc = files_path(path, dir, l.names[i]) && depth < DEPTH_MAX ? sync_tree(d, path, depth + 1)
                                                                         : STORE_INVALID;
     }
-    files_free_list(&l);
     return rc == STORE_OK ? files_rc(disk_sync_dir(d, dir)) : rc;
 }
 

@@ -89,16 +89,13 @@ static bool has_sum(const struct hash_key *key, slice content, slice sum)
 /* The directory is a stream's, or STREAM/obs/CONSUMER. */
 static bool is_intact_meta(struct fit *f, slice dir, slice content)
 {
-    struct byte_buf sum = {0};
+    SCOPED_BUF sum = {0};
     const slice name = path_name(dir), stream = path_name(storage_parent(storage_parent(dir)));
     if (name.len + stream.len + 1 > HASH_NAME_MAX)
         return false;
     const struct hash_key of_stream = hash_key_of(name), of_consumer = hash_key_consumer(stream, name);
-    bool is_intact =
-        fit_read(f, dir, "meta.sum", &sum) == 0 &&
-        (has_sum(&of_stream, content, buf_view(&sum)) || has_sum(&of_consumer, content, buf_view(&sum)));
-    buf_free(&sum);
-    return is_intact;
+    return fit_read(f, dir, "meta.sum", &sum) == 0 &&
+           (has_sum(&of_stream, content, buf_view(&sum)) || has_sum(&of_consumer, content, buf_view(&sum)));
 }
 
 /* A meta.inf that the journal does not know may belong to another stream with the same name, so all entries

@@ -19,7 +19,7 @@ static enum store_rc read_named(struct disk *d, const char *dir, const char *nam
 static enum meta_fault check_sum_file(struct disk *d, const char *dir, const struct hash_key *key, bool check,
                                       slice inf, struct meta_file *m)
 {
-    struct byte_buf sum = {0};
+    SCOPED_BUF sum = {0};
     enum meta_fault fault = META_GOOD;
     enum store_rc rc = read_named(d, dir, "meta.sum", &sum);
     if (rc != STORE_OK) {
@@ -34,7 +34,6 @@ static enum meta_fault check_sum_file(struct disk *d, const char *dir, const str
         if (check && (sum.len != 16 || memcmp(sum.ptr, m->real_sum, 16) != 0))
             fault = META_SUM_DIFFERS;
     }
-    buf_free(&sum);
     return fault;
 }
 

@@ -164,11 +164,10 @@ static int hide_remains(struct disk *d, const char *path)
 
 bool storage_is_emptied(struct disk *d, const char *dir)
 {
-    struct files_list l = {0};
+    SCOPED_FILES l = {0};
     bool emptied = files_list_dir(d, dir, &l) == STORE_OK;
     for (size_t i = 0; emptied && i < l.count; i++)
         emptied = l.is_dir[i] && strcmp(l.names[i], "msgs") != 0 && strcmp(l.names[i], "obs") != 0;
-    files_free_list(&l);
     return emptied;
 }
 

@@ -59,7 +59,7 @@ static bool stat_of(struct survey *s, slice path, struct disk_stat *out)
 /* A power cut can undo the last changes of a segment's mtime, so the groups carry their time too. */
 static void find_journal_end_time(struct survey *s, const struct journal_entry *edits, size_t count)
 {
-    struct files_list l = {0};
+    SCOPED_FILES l = {0};
     struct disk_stat there;
     s->rc = files_errno(files_list_dir(s->storage->opt.disk, s->storage->dir, &l));
     for (size_t i = 0; s->rc == 0 && i < l.count; i++) {
@@ -68,7 +68,6 @@ static void find_journal_end_time(struct survey *s, const struct journal_entry *
             there.mtime_ns > s->ended)
             s->ended = there.mtime_ns;
     }
-    files_free_list(&l);
     for (size_t i = 0; i < count; i++) {
         if (edits[i].path.len == 0 && (int64_t)edits[i].offset > s->ended)
             s->ended = (int64_t)edits[i].offset;
@@ -106,14 +105,13 @@ static bool is_numbered(const char *name, const char *suffix)
 static void check_block_files(struct survey *s, slice stream)
 {
     char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
-    struct files_list l = {0};
+    SCOPED_FILES l = {0};
     bool listed = storage_full_path(s->storage, stream, dir) && files_path(path, dir, "msgs") &&
                   succeeded(s, files_errno(files_list_dir(s->storage->opt.disk, path, &l)));
     for (size_t i = 0; listed && i < l.count; i++) {
         if (is_numbered(l.names[i], ".blk") && files_path(path, "msgs", l.names[i]))
             check_file(s, stream, path);
     }
-    files_free_list(&l);
 }
 
 static void check_files_near_edit(struct survey *s, const struct journal_entry *e)
@@ -142,13 +140,12 @@ static void check_files_near_edit(struct survey *s, const struct journal_entry *
 static bool is_result_of(struct survey *s, const struct journal_entry *e)
 {
     char path[DISK_PATH_MAX];
-    struct byte_buf there = {0};
+    SCOPED_BUF there = {0};
     bool same = storage_full_path(s->storage, e->path, path) &&
                 succeeded(s, files_errno(files_read(s->storage->opt.disk, path, COMPARED_MAX, &there))) &&
                 there.len <= e->bytes.len;
     for (size_t i = 0; same && i < there.len; i++)
         same = there.ptr[i] == 0 || there.ptr[i] == e->bytes.ptr[i];
-    buf_free(&there);
     return same;
 }
 

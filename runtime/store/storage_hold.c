@@ -209,7 +209,7 @@ int storage_keep_held_edits(struct storage *st, const bool *counts, bool has_ski
 {
     char path[DISK_PATH_MAX], dir[DISK_PATH_MAX];
     struct disk *d = st->opt.disk;
-    struct byte_buf b = {0};
+    SCOPED_BUF b = {0};
     if ((st->hold_count == 0 && before.len == 0) || !files_path(path, st->dir, st->opt.holds))
         return 0;
     snprintf(dir, sizeof dir, "%.*s", (int)storage_parent(slice_str(path)).len, path);
@@ -227,6 +227,5 @@ int storage_keep_held_edits(struct storage *st, const bool *counts, bool has_ski
     if (rc == STORE_OK)
         rc = slice_eq(buf_view(&b), before) ? files_renew_or_sync(d, path, dir)
                                             : files_write(d, path, buf_view(&b), dir);
-    buf_free(&b);
     return files_errno(rc);
 }

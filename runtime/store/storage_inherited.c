@@ -36,7 +36,7 @@ static void note_path(struct survey *s, const char *path)
 static bool note_changes(struct survey *s, const char *path, int64_t since, unsigned depth)
 {
     char below[DISK_PATH_MAX];
-    struct files_list l = {0};
+    SCOPED_FILES l = {0};
     struct disk_stat there = {0};
     int rc = disk_stat(s->storage->opt.disk, path, &there);
     const bool has_changed = rc == 0 && there.ctime_ns > since;
@@ -51,7 +51,6 @@ static bool note_changes(struct survey *s, const char *path, int64_t since, unsi
         if (files_path(below, path, l.names[i]))
             has_new_names |= note_changes(s, below, since, depth + 1);
     }
-    files_free_list(&l);
     /* An empty file needs only its name, and the open of a FIFO would block. */
     if ((has_changed && (there.is_dir || there.size > 0)) || has_new_names)
         note_path(s, path);

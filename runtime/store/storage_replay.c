@@ -76,14 +76,13 @@ static void choose_edits_to_repeat(struct replay *r, const struct journal_entry 
 static int keep_other_key(struct disk *d, const char *path, slice bytes)
 {
     char old[DISK_PATH_MAX + sizeof ".old"];
-    struct byte_buf there = {0};
+    SCOPED_BUF there = {0};
     struct disk_stat st;
     if (path_number(slice_str(path), ".key") == 0 || path_is_in_group(slice_str(path)))
         return 0;
     snprintf(old, sizeof old, "%s.old", path);
     enum store_rc rc = files_read(d, path, DISK_PAGE, &there);
     bool is_other = rc == STORE_OK ? there.len > 0 && !slice_eq(buf_view(&there), bytes) : files_trouble(rc);
-    buf_free(&there);
     if (store_error_is_transient(rc))
         return files_errno(rc);
     int moved = is_other && disk_stat(d, old, &st) == -ENOENT ? disk_rename(d, path, old) : 0;
@@ -94,7 +93,7 @@ static int keep_other_key(struct disk *d, const char *path, slice bytes)
  * the content, as after a kill. */
 static int replace_file(struct disk *d, const char *path, slice bytes)
 {
-    struct byte_buf there = {0};
+    SCOPED_BUF there = {0};
     int kept = keep_other_key(d, path, bytes);
     if (kept < 0)
         return kept;
@@ -102,7 +101,6 @@ static int replace_file(struct disk *d, const char *path, slice bytes)
     if (files_full(rc) && files_read(d, path, bytes.len, &there) == STORE_OK &&
         slice_eq(buf_view(&there), bytes))
         rc = STORE_OK;
-    buf_free(&there);
     return files_errno(rc);
 }
 

@@ -224,7 +224,7 @@ static bool dir_list(struct bucket *b, const char *prefix, bucket_key_fn fn, voi
 {
     const struct directory *d = (struct directory *)b;
     char path[DISK_PATH_MAX], key[BUCKET_KEY_MAX];
-    struct files_list l;
+    SCOPED_FILES l = {};
     struct disk_stat st;
     if (!path_of(d, prefix, path, e))
         return false;
@@ -243,7 +243,6 @@ static bool dir_list(struct bucket *b, const char *prefix, bucket_key_fn fn, voi
         else if (files_path(path, d->root, key) && disk_stat(d->disk, path, &st) == 0)
             fn(ctx, key, st.size);
     }
-    files_free_list(&l);
     return ok;
 }
 

@@ -14,7 +14,7 @@ enum { MARKER_BODY = 16, MARKER_SIZE = MARKER_BODY + 4 };
 static bool read_marker(struct tier_service *s, const char *key, struct tier_object *out,
                         struct bucket_error *e)
 {
-    struct byte_buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     bool found, ok = service_peek(s, key, MARKER_SIZE, &found, &bytes, e);
     *out = (struct tier_object){.is_checkpoint = true};
     if (ok && bytes.len == MARKER_SIZE &&
@@ -24,7 +24,6 @@ static bool read_marker(struct tier_service *s, const char *key, struct tier_obj
         out->version = 1;
     else if (ok && found)
         ok = bucket_fail(e, "%s is damaged", key);
-    buf_free(&bytes);
     return ok;
 }
 

@@ -112,7 +112,7 @@ static enum store_rc remove_range(struct restore_outlet *outlet, uint64_t first,
 static enum store_rc finish_intake(struct restore_outlet *outlet, const char *dir)
 {
     struct intake *in = (struct intake *)outlet;
-    struct byte_buf plain = {0}, frame = {0};
+    SCOPED_BUF plain = {0}, frame = {0};
     char path[DISK_PATH_MAX];
     enum store_rc rc = upload_built_segment(in);
     if (rc != STORE_OK || in->manifest.version == 0)
@@ -127,8 +127,6 @@ static enum store_rc finish_intake(struct restore_outlet *outlet, const char *di
                                             : STORE_INVALID;
     if (rc == STORE_OK)
         rc = files_write_plain(in->service->env->disk, path, buf_view(&frame));
-    buf_free(&plain);
-    buf_free(&frame);
     return rc;
 }
 

@@ -62,7 +62,7 @@ static bool wants_fingerprints(const struct tier *t, const struct tier_segment *
  * index. */
 static void compute_fingerprints(struct tier *t, struct tier_segment *s, struct summary_cursor *pages)
 {
-    struct byte_buf all = {0};
+    SCOPED_BUF all = {0};
     if (!wants_fingerprints(t, s))
         return;
     for (size_t i = 0; pages != NULL ? summary_next_entry(pages) : i < s->index->subject_count; i++) {
@@ -77,7 +77,6 @@ static void compute_fingerprints(struct tier *t, struct tier_segment *s, struct 
               sizeof(uint32_t), ascending);
         ledger_take(&t->service->fingerprints, (int64_t)all.len);
     }
-    buf_free(&all);
 }
 
 void probe_learn(struct tier *t, struct tier_segment *s)

@@ -100,7 +100,7 @@ static enum store_rc write_note(struct tier_service *s, const struct manifest *m
                                 const struct byte_buf *texts)
 {
     char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
-    struct byte_buf note = {0}, earlier = {0};
+    SCOPED_BUF note = {0}, earlier = {0};
     if (!note_path(s, m, dir, path))
         return STORE_INVALID;
     enum store_rc rc = files_read(s->env->disk, path, NOTE_MAX, &earlier);
@@ -121,8 +121,6 @@ static enum store_rc write_note(struct tier_service *s, const struct manifest *m
         rc = note.failed || texts->failed ? STORE_NO_MEMORY : files_make_dirs(s->env->disk, dir, true);
     if (rc == STORE_OK)
         rc = files_write(s->env->disk, path, buf_view(&note), dir);
-    buf_free(&note);
-    buf_free(&earlier);
     pthread_mutex_lock(&s->lock);
     s->reap_at = 0;
     pthread_mutex_unlock(&s->lock);
@@ -530,7 +528,7 @@ static int64_t run_note(struct tier_service *s, const char *dir, const char *nam
 int64_t reaper_run(struct tier_service *s)
 {
     char dir[DISK_PATH_MAX];
-    struct files_list l;
+    SCOPED_FILES l = {};
     int64_t soonest = TIER_NEVER, now = env_mono_ns(s->env);
     /* Time in which no deleted stream was in its grace period does not count. */
     int64_t interval = counting_interval(atomic_load(&s->grace)),
@@ -547,6 +545,5 @@ int64_t reaper_run(struct tier_service *s)
         int64_t pause = run_note(s, dir, l.names[i], elapsed);
         soonest = pause < soonest ? pause : soonest;
     }
-    files_free_list(&l);
     return soonest;
 }

@@ -90,7 +90,7 @@ static enum store_rc append_frame(struct disk *disk, const char *path, slice fra
 static enum store_rc ensure_file(struct tier *t, const char *path)
 {
     struct env *env = t->service->env;
-    struct byte_buf plain = {0}, frame = {0};
+    SCOPED_BUF plain = {0}, frame = {0};
     enum store_rc rc = tier_file_find(env->disk, t->options.host.dir, TIER_FILE);
     if (rc != STORE_NOT_FOUND) /* An earlier call may have failed after its rename. */
         return rc == STORE_OK ? files_rc(disk_sync_dir(env->disk, t->options.host.dir)) : rc;
@@ -98,8 +98,6 @@ static enum store_rc ensure_file(struct tier *t, const char *path)
     tier_frame_write(&t->service->keys, env, buf_view(&plain), &frame);
     rc = plain.failed || frame.failed ? STORE_NO_MEMORY
                                       : files_write(env->disk, path, buf_view(&frame), t->options.host.dir);
-    buf_free(&plain);
-    buf_free(&frame);
     return rc;
 }
 

@@ -223,17 +223,15 @@ static bool is_lost(struct tier_job *job)
 {
     struct audit *a = (struct audit *)job;
     char key[BUCKET_KEY_MAX];
-    struct byte_buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     a->verdict = a->is_writer ? claim_prove(job->tier->service, &a->claim, &job->error) : CLAIM_HOLDS;
     if (a->verdict == CLAIM_UNKNOWN || a->verdict == CLAIM_MISSING)
         return false;
     tier_key(a->claim.prefix, a->segment, key);
     bool found = service_get(job->tier->service, key, a->index.at, a->index.len, &bytes, &job->error);
-    bool lost = found ? !segment_part_is_intact(a->index, buf_view(&bytes)) ||
-                            bucket_fail(&job->error, "%s is not lost", key)
-                      : job->error.absent;
-    buf_free(&bytes);
-    return lost;
+    return found ? !segment_part_is_intact(a->index, buf_view(&bytes)) ||
+                       bucket_fail(&job->error, "%s is not lost", key)
+                 : job->error.absent;
 }
 
 static void on_loss_checked(struct tier_job *job)

@@ -33,11 +33,9 @@ static bool exists(struct disk *d, const char *path)
 static bool has_store(struct disk *d, const char *dir)
 {
     char path[DISK_PATH_MAX];
-    struct files_list list = {0};
-    bool has = files_path(path, dir, "jetstream") && exists(d, path) &&
-               (files_list_dir(d, path, &list) != STORE_OK || list.count > 0);
-    files_free_list(&list);
-    return has;
+    SCOPED_FILES list = {0};
+    return files_path(path, dir, "jetstream") && exists(d, path) &&
+           (files_list_dir(d, path, &list) != STORE_OK || list.count > 0);
 }
 
 static void add_persistent_place(struct places *p, const char *base, const char *rest)

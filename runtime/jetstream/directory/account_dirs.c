@@ -178,7 +178,7 @@ static bool is_recorded(const struct walk *w, const char *dir)
 static void walk_dir(struct walk *w, const char *dir, unsigned depth)
 {
     char path[DISK_PATH_MAX];
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     enum store_rc rc = depth == 0 ? files_list_dir(w->root->disk, w->root->dir, &list)
                        : root_path(w->root, path, "%s", dir) ? files_list_dir(w->root->disk, path, &list)
                                                              : STORE_NOT_FOUND;
@@ -202,7 +202,6 @@ static void walk_dir(struct walk *w, const char *dir, unsigned depth)
         else if (snprintf(path, sizeof path, "%s%s%s", dir, depth > 0 ? "/" : "", name) < DISK_PATH_MAX)
             walk_dir(w, path, depth + 1);
     }
-    files_free_list(&list);
 }
 
 enum store_rc account_dirs_list(const struct store_root *r, struct byte_buf *names)

@@ -112,7 +112,7 @@ enum store_rc adopt_list_add_stream(const struct store_root *r, const struct ass
                                     struct byte_buf *list)
 {
     char dir[DISK_PATH_MAX], obs[DISK_PATH_MAX];
-    struct files_list consumers = {0};
+    SCOPED_FILES consumers = {0};
     if (!root_asset_path(r, a, dir) || !files_path(obs, dir, "obs"))
         return STORE_OK; /* The server cannot have written there. */
     enum store_rc rc = files_list_dir(r->disk, obs, &consumers);
@@ -121,7 +121,6 @@ enum store_rc adopt_list_add_stream(const struct store_root *r, const struct ass
         if (consumers.is_dir[i] && consumers.names[i][0] != '.')
             adopt_list_add(list, a->account, a->stream, slice_str(consumers.names[i]));
     }
-    files_free_list(&consumers);
     return list->failed ? STORE_NO_MEMORY : rc == STORE_NOT_FOUND ? STORE_OK : rc;
 }
 

@@ -49,7 +49,7 @@ static enum store_rc list_for_adoption(const struct store_change *c, const struc
                                        const struct asset_name *a, slice account)
 {
     const struct store_root *r = c->root;
-    struct byte_buf list = {0}, entries = {0};
+    SCOPED_BUF list = {0}, entries = {0};
     if (!c->found.owner.member)
         return STORE_OK;
     enum store_rc rc = adopt_list_read(r->disk, r->dir, &list);
@@ -67,8 +67,6 @@ static enum store_rc list_for_adoption(const struct store_change *c, const struc
     if (rc == STORE_OK)
         rc = list.failed || entries.failed ? STORE_NO_MEMORY
                                            : adopt_list_write(r->disk, r->dir, buf_view(&list));
-    buf_free(&entries);
-    buf_free(&list);
     return rc;
 }
 
@@ -199,12 +197,10 @@ static bool is_half_moved(const struct pass *p, const char *dir, slice stream)
 {
     const struct hash_key sum_key = hash_key_of(stream);
     struct store_keys keys = p->change->root->keys;
-    struct meta_file file;
+    SCOPED_META file = {};
     keys.info = p->to;
-    bool moved = meta_read(p->change->root->disk, dir, &sum_key, true, &keys, stream, &file) == META_GOOD &&
-                 file.encrypted;
-    meta_free(&file);
-    return moved;
+    return meta_read(p->change->root->disk, dir, &sum_key, true, &keys, stream, &file) == META_GOOD &&
+           file.encrypted;
 }
 
 static bool move_stream(struct pass *p, slice stream)

@@ -69,7 +69,7 @@ void known_consumers_each_missing(const struct store_root *r, const struct asset
                                   int64_t created, void (*fn)(void *ctx, slice consumer), void *ctx)
 {
     char dir[DISK_PATH_MAX];
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     bool listed = path_of(r, *stream, created, dir) && files_list_dir(r->disk, dir, &list) == STORE_OK;
     for (size_t i = 0; listed && i < list.count; i++) {
         const struct asset_name name = {stream->account, stream->stream, slice_str(list.names[i])};
@@ -77,5 +77,4 @@ void known_consumers_each_missing(const struct store_root *r, const struct asset
         if (strchr(list.names[i], '.') == NULL && known_consumers_is_missing(r, &name, created))
             fn(ctx, name.consumer);
     }
-    files_free_list(&list);
 }

@@ -117,14 +117,13 @@ void known_streams_each_missing(const struct store_root *r, slice account, known
                                 struct log *log)
 {
     char path[DISK_PATH_MAX];
-    struct files_list streams = {0};
+    SCOPED_FILES streams = {0};
     bool listed = path_of(r, account, SLICE_EMPTY, path) && list(r, path, &streams, log);
     for (size_t i = 0; listed && i < streams.count; i++) {
         const struct asset_name name = {.account = account, .stream = slice_str(streams.names[i])};
         if (!is_stray_copy(&streams, name.stream) && root_asset_path(r, &name, path) && root_lacks(r, path))
             fn(ctx, account, streams.names[i]);
     }
-    files_free_list(&streams);
 }
 
 static void append_name(void *missing, slice account, const char *stream)
@@ -147,13 +146,12 @@ static void find_in_account(const struct store_root *r, slice dir, struct byte_b
 void known_streams_find_missing(const struct store_root *r, struct byte_buf *missing, struct log *log)
 {
     char top[DISK_PATH_MAX];
-    struct files_list accounts = {0};
+    SCOPED_FILES accounts = {0};
     bool listed = root_path(r, top, KNOWN_STREAMS_DIR) && list(r, top, &accounts, log);
     for (size_t i = 0; listed && i < accounts.count; i++) {
         if (accounts.is_dir[i])
             find_in_account(r, slice_str(accounts.names[i]), missing, log);
     }
-    files_free_list(&accounts);
     if (missing->failed) {
         log_failure(log, top, STORE_NO_MEMORY);
         buf_free(missing);

@@ -78,12 +78,11 @@ slice owner_id_line(const void *id, char line[OWNER_ID_LINE])
 enum store_rc owner_read_id(const struct store_root *r, const char *path, char id[OWNER_CLUSTER_ID_MAX])
 {
     char line[ID_LINE] = "";
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     enum store_rc rc = files_read(r->disk, path, ID_LINE, &file);
     if (rc == STORE_OK && (file.len != ID_LINE || !slice_eq(buf_view(&file), owner_id_line(file.ptr, line))))
         rc = STORE_CORRUPT;
     snprintf(id, OWNER_CLUSTER_ID_MAX, "%.*s", rc == STORE_OK ? ID_LEN : 0, line);
-    buf_free(&file);
     return rc;
 }
 
@@ -133,12 +132,10 @@ static bool cannot_read(const char *path, enum store_rc rc, char err[OWNER_ERROR
 /* Returns STORE_OK if the account has a meta group, and otherwise STORE_NOT_FOUND or the disk's error. */
 static enum store_rc find_meta_group(const struct store_root *r, slice account, char path[DISK_PATH_MAX])
 {
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     if (account.len == 0 || !root_path(r, path, "%.*s/_js_/_meta_", ROOT_TEXT(account)))
         return STORE_NOT_FOUND;
-    enum store_rc rc = files_list_dir(r->disk, path, &list);
-    files_free_list(&list);
-    return rc;
+    return files_list_dir(r->disk, path, &list);
 }
 
 struct search {
@@ -313,7 +310,7 @@ static void try_log_keys(struct key_check *k, slice system_account)
     const struct store_root *r = k->root;
     const struct raft_log_keys keys = {.key = r->keys.key, .prev_key = r->keys.prev_key};
     char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     struct raft_log_keyring *ring = NULL;
     k->locked = r->keys.key.len == 0 &&
                 root_path(r, path, "%.*s/_js_/_meta_/meta.key", ROOT_TEXT(system_account)) &&
@@ -334,7 +331,6 @@ static void try_log_keys(struct key_check *k, slice system_account)
         k->locked |= rc == -ENOKEY || rc == -EKEYREJECTED;
     }
     raft_log_keyring_free(ring);
-    files_free_list(&list);
 }
 
 /* Returns false with a message if the store is encrypted and no configured key opens it. A member that

@@ -44,7 +44,7 @@ static enum store_rc reseal(const struct resealing *p, const char *dir, const ch
 static enum store_rc reseal_below(const struct resealing *p, const char *dir, const char *child, slice stream)
 {
     char parent[DISK_PATH_MAX], path[DISK_PATH_MAX], context[2 * JS_NAME_MAX + 2];
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     enum store_rc rc =
         files_path(parent, dir, child) ? files_list_dir(p->root->disk, parent, &list) : STORE_INVALID;
     for (size_t i = 0; rc == STORE_OK && i < list.count; i++) {
@@ -59,7 +59,6 @@ static enum store_rc reseal_below(const struct resealing *p, const char *dir, co
             rc = reseal(p, parent, name, context);
         }
     }
-    files_free_list(&list);
     return rc == STORE_NOT_FOUND ? STORE_OK : rc;
 }
 

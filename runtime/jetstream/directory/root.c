@@ -79,7 +79,7 @@ static bool is_ascii(slice name)
 bool root_path_is_other_spelling(const struct store_root *r, const struct asset_name *name)
 {
     char path[DISK_PATH_MAX];
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     slice own = name->consumer.len > 0 ? name->consumer : name->stream;
     if (own.len == 0 || (is_ascii(own) && !root_ignores_case(r)) || !root_asset_path(r, name, path) ||
         !root_has(r, path))
@@ -88,14 +88,13 @@ bool root_path_is_other_spelling(const struct store_root *r, const struct asset_
     bool is_twin = files_list_dir(r->disk, path, &list) == STORE_OK;
     for (size_t i = 0; is_twin && i < list.count; i++)
         is_twin = !slice_eq_str(own, list.names[i]);
-    files_free_list(&list);
     return is_twin;
 }
 
 void root_clean_staging(const struct store_root *r)
 {
     char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     bool listed = root_path(r, dir, ROOT_STAGING) && files_list_dir(r->disk, dir, &list) == STORE_OK;
     for (size_t i = 0; listed && i < list.count; i++) {
         if (slice_starts(slice_str(list.names[i]), SLICE_LIT(ROOT_OWN_PREFIX)) ||
@@ -108,7 +107,6 @@ void root_clean_staging(const struct store_root *r)
         else
             (void)disk_unlink(r->disk, path);
     }
-    files_free_list(&list);
 }
 
 /* Writes the directory that holds `path`, which has a slash, and returns the last name. */
@@ -135,7 +133,7 @@ static enum store_rc each(const struct store_root *r, const char *child, root_ea
     bool more = rc == STORE_OK;
     for (const char *account = NULL; more && (account = account_dirs_next(&accounts, account)) != NULL;) {
         char path[DISK_PATH_MAX];
-        struct files_list names = {0};
+        SCOPED_FILES names = {0};
         enum store_rc listed = root_path(r, path, "%s/%s", account, child)
                                    ? files_list_dir(r->disk, path, &names)
                                    : STORE_NOT_FOUND;
@@ -143,7 +141,6 @@ static enum store_rc each(const struct store_root *r, const char *child, root_ea
             rc = listed;
         for (size_t j = 0; listed == STORE_OK && more && j < names.count; j++)
             more = !names.is_dir[j] || fn(ctx, slice_str(account), slice_str(names.names[j]));
-        files_free_list(&names);
     }
     return rc;
 }
@@ -284,7 +281,7 @@ static enum store_rc edit(const struct store_root *r, const struct asset_name *a
 enum store_rc root_make_unreplicated(const struct store_root *r, const struct asset_name *a, int64_t created)
 {
     char dir[DISK_PATH_MAX], obs[DISK_PATH_MAX];
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     if (!root_asset_path(r, a, dir) || !files_path(obs, dir, "obs"))
         return STORE_INVALID;
     enum store_rc rc = root_settle_edits(r, dir);
@@ -294,7 +291,6 @@ enum store_rc root_make_unreplicated(const struct store_root *r, const struct as
         const struct asset_name consumer = {a->account, a->stream, slice_str(list.names[i])};
         rc = list.is_dir[i] ? edit(r, &consumer, STORE_TIME_NONE) : STORE_OK;
     }
-    files_free_list(&list);
     /* A consumer with damaged metadata does not run anywhere, and must not hold up its stream. */
     return files_trouble(rc) || rc == STORE_BAD_STATE ? rc : edit(r, a, created);
 }
@@ -397,7 +393,7 @@ enum store_rc root_replay_groups(const struct store_root *r, slice system_accoun
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     char parent[DISK_PATH_MAX], dir[DISK_PATH_MAX];
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     if (!root_path(r, parent, "%.*s/_js_", ROOT_TEXT(system_account)))
         return STORE_INVALID;
     struct storage_port *port = storage_port_new(r->storage, NULL, NULL);
@@ -406,7 +402,6 @@ enum store_rc root_replay_groups(const struct store_root *r, slice system_accoun
         if (list.is_dir[i] && files_path(dir, parent, list.names[i]))
             rc = files_rc(replay_group(r, port, dir, slice_str(list.names[i])));
     }
-    files_free_list(&list);
     storage_port_free(port);
     return rc == STORE_NOT_FOUND ? STORE_OK : rc;
 }

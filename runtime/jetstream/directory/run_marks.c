@@ -31,7 +31,7 @@ static enum store_rc read_mark(const struct store_root *r, const char *name, boo
                                uint64_t *generation, struct byte_buf *rows)
 {
     char path[DISK_PATH_MAX];
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     enum store_rc rc = root_path(r, path, ROOT_STAGING "/%s", name)
                            ? files_read(r->disk, path, FILE_MAX, &file)
                            : STORE_INVALID;
@@ -42,7 +42,6 @@ static enum store_rc read_mark(const struct store_root *r, const char *name, boo
     *generation = *exists ? get_u64(file.ptr + 1) : 0;
     if (*exists && rows != NULL)
         buf_bytes(rows, file.ptr + HEAD, file.len - HEAD - STORE_SUM_SIZE);
-    buf_free(&file);
     if (rows != NULL && rows->failed)
         return STORE_NO_MEMORY;
     /* A run as root leaves marks that the service's user cannot read. That is no error, because the marks are
@@ -79,12 +78,11 @@ static int64_t ctime_if_original(const struct store_root *r, const char *name)
 
 enum store_rc run_marks_read(const struct store_root *r, struct run_marks *m)
 {
-    struct byte_buf row = {0};
+    SCOPED_BUF row = {0};
     *m = (struct run_marks){0};
     enum store_rc rc = read_mark(r, RUNNING, &m->is_running, &m->running, &row);
     m->has_moved = row.len == ROW && get_u64(row.ptr) != staging_inode(r);
     m->original_ns = ctime_if_original(r, m->is_running ? RUNNING : STOPPED);
-    buf_free(&row);
     return rc == STORE_OK ? read_mark(r, STOPPED, &m->is_stopped, &m->stopped, &m->files) : rc;
 }
 

@@ -57,7 +57,7 @@ void set_aside_condemn_tier(const struct store_root *r, const struct set_aside_i
 /* Returns the size of the files that can be found below the directory. */
 static uint64_t tree_bytes(struct disk *d, const char *dir, unsigned depth)
 {
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     uint64_t bytes = 0;
     bool listed = depth < DEPTH_MAX && files_list_dir(d, dir, &list) == STORE_OK;
     for (size_t i = 0; listed && i < list.count; i++) {
@@ -70,7 +70,6 @@ static uint64_t tree_bytes(struct disk *d, const char *dir, unsigned depth)
         else if (disk_stat(d, path, &st) == 0)
             bytes += st.size;
     }
-    files_free_list(&list);
     return bytes;
 }
 
@@ -140,7 +139,7 @@ static enum entry_class class_of(const char *name)
 static enum store_rc move_messages(const struct store_root *r, const char *from_dir, const char *to_dir)
 {
     char from[DISK_PATH_MAX], to[DISK_PATH_MAX];
-    struct files_list l = {0};
+    SCOPED_FILES l = {0};
     storage_await_edits(r->storage, from_dir);
     enum store_rc rc = files_list_dir(r->disk, from_dir, &l);
     if (rc == STORE_OK)
@@ -153,7 +152,6 @@ static enum store_rc move_messages(const struct store_root *r, const char *from_
                 rc = (c == ENTRY_METADATA ? copy_file : root_move)(r, from, to);
         }
     }
-    files_free_list(&l);
     return rc;
 }
 
@@ -289,7 +287,7 @@ static bool list_item(void *ctx, slice account, slice id)
     const struct store_root *r = l->root;
     char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
     struct set_aside_item note = {.id = id, .account = account};
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     struct js_failure why = {0};
     if (!set_aside_path(r, &note, dir) || !files_path(path, dir, NOTE))
         return true;
@@ -301,7 +299,6 @@ static bool list_item(void *ctx, slice account, slice id)
     l->failed = !make_room(l->list) || !js_document_copy(&table, &l->list->items[l->list->count], &note);
     l->list->count += !l->failed;
     js_document_free(&table, &note);
-    buf_free(&file);
     return !l->failed;
 }
 

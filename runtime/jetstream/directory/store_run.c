@@ -121,12 +121,11 @@ static enum store_rc move_leftovers(struct store_run *s, const struct leftovers 
 
 static bool has_segment(const struct store_root *r, enum store_rc *rc)
 {
-    struct files_list l = {0};
+    SCOPED_FILES l = {0};
     bool has = false;
     *rc = files_list_dir(r->disk, r->dir, &l);
     for (size_t i = 0; *rc == STORE_OK && !has && i < l.count; i++)
         has = strncmp(l.names[i], JOURNAL_PREFIX "0", strlen(JOURNAL_PREFIX "0")) == 0;
-    files_free_list(&l);
     return has;
 }
 

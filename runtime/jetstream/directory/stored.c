@@ -176,7 +176,7 @@ static bool repair_config(struct stored_account a, const char *dir, struct strea
 bool stored_read_config(struct stored_account a, const char *dir, const char *name, int64_t *created,
                         struct stream_config *config, char offline[LOAD_REASON])
 {
-    struct meta_file file = {0};
+    SCOPED_META file = {0};
     struct js_failure why = {0}, strict = {0};
     struct hash_key key = hash_key_of(slice_str(name));
     bool ok = load_document(a, dir, &key, slice_str(name), "stream", &file);
@@ -190,7 +190,6 @@ bool stored_read_config(struct stored_account a, const char *dir, const char *na
     }
     if (a.no_memory != NULL && !ok)
         *a.no_memory |= file.fault_rc == STORE_NO_MEMORY || why.error == JS_ERR_INSUFFICIENT_RESOURCES;
-    meta_free(&file);
     if (!ok)
         return false;
     if (is_unsupported(&strict, &config->metadata, offline)) {
@@ -217,7 +216,7 @@ void stored_free_consumers(struct found_consumer *c)
 int64_t stored_read_stream(struct stored_account a, slice stream, struct stream_config *config)
 {
     char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
-    struct meta_file file = {0};
+    SCOPED_META file = {0};
     struct js_failure why = {0};
     struct hash_key key = hash_key_of(stream);
     int64_t created = STORE_TIME_NONE;
@@ -226,7 +225,6 @@ int64_t stored_read_stream(struct stored_account a, slice stream, struct stream_
               files_path(path, dir, "meta.inf") && root_has(a.root, path) &&
               load_document(a, dir, &key, stream, "stream", &file) &&
               stream_meta_read(buf_view(&file.json), false, &created, config, &why);
-    meta_free(&file);
     return ok ? created : STORE_TIME_NONE;
 }
 
@@ -255,7 +253,7 @@ static void skip_deleted(struct stored_account a, const char *dir, struct files_
 struct found_consumer *stored_read_consumers(struct stored_account a, slice stream)
 {
     char obs[DISK_PATH_MAX], name[JS_NAME_MAX + 1];
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     struct found_consumer *all = NULL;
     enum store_rc rc =
         consumers_dir(a, stream, name, obs) ? files_list_dir(a.root->disk, obs, &list) : STORE_INVALID;
@@ -269,7 +267,6 @@ struct found_consumer *stored_read_consumers(struct stored_account a, slice stre
         c->next = all;
         all = c;
     }
-    files_free_list(&list);
     return all;
 }
 

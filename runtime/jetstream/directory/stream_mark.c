@@ -53,7 +53,7 @@ static struct mark *add(struct stream_marks *s, const char *name)
 enum store_rc stream_marks_open(const struct store_root *r, struct stream_marks **out)
 {
     char dir[DISK_PATH_MAX];
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     struct stream_marks *s = *out = must_calloc(1, sizeof *s);
     s->root = r;
     pthread_mutex_init(&s->lock, NULL);
@@ -62,7 +62,6 @@ enum store_rc stream_marks_open(const struct store_root *r, struct stream_marks 
         if (strlen(list.names[i]) < MARK_NAME_MAX)
             add(s, list.names[i]);
     }
-    files_free_list(&list);
     if (rc == STORE_OK || rc == STORE_NOT_FOUND)
         return STORE_OK;
     stream_marks_free(s);

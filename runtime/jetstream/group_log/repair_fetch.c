@@ -62,7 +62,7 @@ static bool unpack(struct repair *r, struct store_msg *list, struct byte_buf *pl
 static bool store_fetched(struct repair *r)
 {
     struct repair_pass *p = &r->pass;
-    struct byte_buf plain = {0};
+    SCOPED_BUF plain = {0};
     if (p->fetched_count == 0)
         return true;
     struct store_msg *list = calloc(p->fetched_count, sizeof *list);
@@ -70,7 +70,6 @@ static bool store_fetched(struct repair *r)
                 ? store_repair_insert(r->store, list, p->fetched_count, &r->repaired)
                 : STORE_NO_MEMORY;
     free(list);
-    buf_free(&plain);
     p->fetched.len = p->fetched_count = p->fetched_bytes = 0;
     if (p->rc != STORE_OK)
         p->state = PASS_UNSTORED;
@@ -249,7 +248,7 @@ static void send_request(struct repair *r, const struct repair_view *v)
 {
     struct repair_pass *p = &r->pass;
     struct store_range ranges[REPAIR_RANGES_MAX];
-    struct byte_buf body = {0};
+    SCOPED_BUF body = {0};
     char subject[CATCHUP_SUBJECT_MAX], inbox[CATCHUP_SUBJECT_MAX];
     /* Without known damage only whole blocks can be missing, and a catch-up request for each gap would be
      * slow. */
@@ -283,7 +282,6 @@ static void send_request(struct repair *r, const struct repair_view *v)
     if (body.failed || !r->sink.send(r->sink.ctx, slice_str(p->by_catchup ? r->sync : subject),
                                      slice_str(inbox), buf_view(&body)))
         fall_back_to_catchup(r, v);
-    buf_free(&body);
 }
 
 void repair_pass_end(struct repair *r)

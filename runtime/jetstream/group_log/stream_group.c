@@ -398,13 +398,11 @@ void stream_group_serve(struct stream_group *g)
  * has a message. */
 static bool has_contents(const struct stream_group *g)
 {
-    struct byte_buf manifest = {0};
+    SCOPED_BUF manifest = {0};
     if (group_state(g).last > 0)
         return true;
     stream_tier_encode(g->stream, &manifest);
-    bool has_manifest = manifest.len > 0 || manifest.failed;
-    buf_free(&manifest);
-    return has_manifest;
+    return manifest.len > 0 || manifest.failed;
 }
 
 /* Proposes the stream's state as a snapshot entry, and saves a snapshot. The stream has messages that this

@@ -11,15 +11,13 @@
 bool group_note_erase(struct stream_group *g, uint64_t seq, uint64_t index)
 {
     uint8_t name[UV_MAX_BYTES], value[UV_MAX_BYTES];
-    struct byte_buf fact = {0};
+    SCOPED_BUF fact = {0};
     g->last_erase = index;
     if (stream_config(g->stream)->storage != STORE_FILE)
         return true;
     fact_write(&fact, &(struct fact){FACT_ERASED, slice_make(name, put_uv(name, seq)),
                                      slice_make(value, put_uv(value, index)), 0});
-    bool ok = !fact.failed && stream_apply_fact(g->stream, buf_view(&fact), g->cursor) == STORE_OK;
-    buf_free(&fact);
-    return ok;
+    return !fact.failed && stream_apply_fact(g->stream, buf_view(&fact), g->cursor) == STORE_OK;
 }
 
 static const struct fact *next_erase(const struct stream_group *g, const struct fact *f)

@@ -269,7 +269,7 @@ static bool would_share_directory(const struct js_account *a)
 {
     const struct js_node *n = a->node;
     const slice name = a->account->name;
-    struct files_list dirs = {0};
+    SCOPED_FILES dirs = {0};
     slice owner = SLICE_EMPTY;
     if (!root_ignores_case(&n->root))
         return false;
@@ -291,7 +291,6 @@ static bool would_share_directory(const struct js_account *a)
                 "\"%.*s\" has "
                 "its directory",
                 LOG_SLICE(name), LOG_SLICE(owner));
-    files_free_list(&dirs);
     return owner.len > 0;
 }
 

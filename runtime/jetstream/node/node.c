@@ -238,7 +238,7 @@ static void publish_limits(struct js_node *n, const struct js_node_limits *l)
 /* Replays the journal, and warns of the streams whose directories are missing. */
 static bool open_storage(struct js_node *n, const struct js_node_options *o, char err[JS_NODE_ERROR_MAX])
 {
-    struct byte_buf missing = {0};
+    SCOPED_BUF missing = {0};
     if (!js_writer_prepare(&n->writer, o, &n->root, err))
         return false;
     known_streams_find_missing(&n->root, &missing, o->log);
@@ -247,7 +247,6 @@ static bool open_storage(struct js_node *n, const struct js_node_options *o, cha
         known_streams_report(&n->root, buf_view(&missing), o->log);
     if (ok && o->clustering.on)
         known_streams_clear(&n->root, o->log);
-    buf_free(&missing);
     return ok;
 }
 

@@ -53,7 +53,7 @@ static enum hub read_peers(const struct js_cluster *c)
 void js_hub_open(struct js_cluster *c)
 {
     char path[DISK_PATH_MAX];
-    struct byte_buf text = {0};
+    SCOPED_BUF text = {0};
     atomic_store(&c->hub.known, APART);
     if (!c->options.has_hub)
         return;
@@ -61,7 +61,6 @@ void js_hub_open(struct js_cluster *c)
                  files_read(c->options.env->disk, path, 1, &text) == STORE_OK && text.len == 1 &&
                  text.ptr[0] >= '0' + UNHEARD && text.ptr[0] <= '0' + APART;
     enum hub known = noted ? (enum hub)(text.ptr[0] - '0') : read_peers(c);
-    buf_free(&text);
     if (!noted)
         write_hub_state(c, known);
     atomic_store(&c->hub.known, (int)known);

@@ -35,7 +35,7 @@ int js_list_file_load(const struct js_cluster *c, const struct js_list_file *f, 
                       uint8_t *list, size_t *len)
 {
     char path[DISK_PATH_MAX];
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     enum store_rc rc = path_of(c, f, path) ? files_read(c->options.env->disk, path, LIST_AT + f->max, &file)
                                            : STORE_NOT_FOUND;
     if (rc == STORE_OK && file.len >= LIST_AT && (file.len - LIST_AT) % f->item_size == 0 &&
@@ -44,6 +44,5 @@ int js_list_file_load(const struct js_cluster *c, const struct js_list_file *f, 
         *len = file.len - LIST_AT;
         memcpy(list, file.ptr + LIST_AT, *len);
     }
-    buf_free(&file);
     return files_trouble(rc) ? files_errno(rc) : 0;
 }

@@ -64,14 +64,13 @@ void js_member_names_open(struct js_cluster *c)
     struct js_member_names *n = &c->names;
     const struct js_peers *peers = js_cluster_peers(c);
     char path[DISK_PATH_MAX];
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     n->len = 0;
     if (path_of(c, path) && files_read(c->options.env->disk, path, sizeof n->text, &file) == STORE_OK &&
         file.len > 0 && file.ptr[file.len - 1] == '\n') {
         memcpy(n->text, file.ptr, file.len);
         n->len = file.len;
     }
-    buf_free(&file);
     n->is_open = true;
     for (size_t i = 1; i < peers->count; i++)
         js_member_names_add(c, &peers->list[i]);

@@ -36,7 +36,7 @@ int js_volumes_open(struct js_cluster *c)
 {
     struct js_volumes *v = &c->volumes;
     char path[DISK_PATH_MAX];
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     enum store_rc rc =
         path_of(c, path) ? files_read(c->options.env->disk, path, sizeof v->records, &file) : STORE_NOT_FOUND;
     if (rc == STORE_OK && file.len > 0) {
@@ -45,7 +45,6 @@ int js_volumes_open(struct js_cluster *c)
     }
     for (size_t i = 0; i < v->count; i++)
         report_volume(c, v->records[i].volume);
-    buf_free(&file);
     return files_trouble(rc) ? files_errno(rc) : 0;
 }
 

@@ -109,7 +109,7 @@ void former_record(struct upstream *in, slice identity)
     const struct sourcing *s = in->all;
     slice name = codec_out_slice(&in->name);
     struct former f;
-    struct byte_buf value = {0};
+    SCOPED_BUF value = {0};
     if (upstream_is_mirror(in) || identity.len != HASH_LEN || in->seq <= in->start ||
         in->last.seq != in->seq || in->last.latest == STORE_TIME_NONE)
         return;
@@ -135,7 +135,6 @@ void former_record(struct upstream *in, slice identity)
         source_log(s, 2, "Stream '%.*s' may copy messages again if its source '%.*s' is restored",
                    (int)s->config->name.len, (const char *)s->config->name.ptr, (int)in->config->name.len,
                    (const char *)in->config->name.ptr);
-    buf_free(&value);
 }
 
 bool former_erase(const struct sourcing *s, slice name)

@@ -9,17 +9,15 @@
 bool redriven_copy_note(struct incoming *d)
 {
     slice consumer = dead_copy_addressee(d->hdr);
-    struct byte_buf value = {0};
+    SCOPED_BUF value = {0};
     uint8_t name[UV_MAX_BYTES];
     if (consumer.len == 0 || d->s->config.retention == RETENTION_WORKQUEUE)
         return true;
     buf_uv(&value, consumer.len);
     buf_slice(&value, consumer);
     buf_slice(&value, d->subject);
-    bool ok = !value.failed &&
-              history_note(d, FACT_REDRIVEN, slice_make(name, put_uv(name, d->seq)), buf_view(&value));
-    buf_free(&value);
-    return ok;
+    return !value.failed &&
+           history_note(d, FACT_REDRIVEN, slice_make(name, put_uv(name, d->seq)), buf_view(&value));
 }
 
 static const struct fact *fact_of(const struct stream *s, uint64_t seq)

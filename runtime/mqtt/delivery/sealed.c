@@ -35,7 +35,7 @@ static struct answer_grant grant_of(const struct sealed_reply *r, const struct a
 /* Appends the nonce, the encrypted reply and its tag, in base64. Times are rounded up to milliseconds. */
 static void put_token(struct env *env, const struct sealed_reply *r, const uint8_t *key, struct byte_buf *out)
 {
-    struct byte_buf b = {0};
+    SCOPED_BUF b = {0};
     uint8_t nonce[NONCE];
     env_random(env, nonce, sizeof nonce);
     buf_bytes(&b, nonce, sizeof nonce);
@@ -55,7 +55,6 @@ static void put_token(struct env *env, const struct sealed_reply *r, const uint8
         out->len += strlen(sodium_bin2base64(text, size, b.ptr, b.len, BASE64));
     }
     out->failed |= b.failed;
-    buf_free(&b);
 }
 
 /* Returns whether the Response Topic is allowed as a reply subject. An MQTT publisher's server checks that

@@ -394,7 +394,7 @@ static bool keep_source_if_imported(void *forwarder, struct table_link *link)
 {
     struct source *s = CONTAINER_OF(link, struct source, item.link);
     char label[QUEUE_LABEL_MAX], name[QUEUE_NAME];
-    struct byte_buf body = {0};
+    SCOPED_BUF body = {0};
     const bool keeps = s->account == NULL || s->is_imported;
     s->is_imported = false;
     if (keeps)
@@ -403,7 +403,6 @@ static bool keep_source_if_imported(void *forwarder, struct table_link *link)
     buf_bytes(&body, name, sizeof name);
     if (s->ticket != 0)
         request(forwarder, s, "delete", &body);
-    buf_free(&body);
     return drop_source(forwarder, link);
 }
 

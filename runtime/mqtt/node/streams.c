@@ -310,7 +310,7 @@ static void register_hub_interest(void *ctx, slice subject)
  * while its client is offline. */
 static void register_filter_interest(void *ctx, slice subject)
 {
-    struct byte_buf retained = {0};
+    SCOPED_BUF retained = {0};
     if (!((const struct hosted_stream *)ctx)->shard->node->options.mqtt_edge)
         return;
     register_hub_interest(ctx, subject);
@@ -318,7 +318,6 @@ static void register_filter_interest(void *ctx, slice subject)
     buf_slice(&retained, slice_from(subject, sizeof QUEUES_TOPICS - 1));
     if (!retained.failed)
         register_hub_interest(ctx, buf_view(&retained));
-    buf_free(&retained);
 }
 
 static void renew_hub_interest(struct hosted_stream *h, int64_t now)

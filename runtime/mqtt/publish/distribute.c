@@ -283,10 +283,9 @@ void mqtt_store_deferred(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt
 static bool store(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice to,
                   struct mqtt_ack *a, mqtt_written_fn *fn, void *ctx)
 {
-    struct codec_out hdr;
+    SCOPED_OUT hdr = {};
     slice block = pub_header(s, p, true, &hdr);
     struct mqtt_message *copy = block.len > 0 ? mqtt_message_new(to, block, p->payload, 0) : NULL;
-    free(hdr.ptr);
     return mqtt_capture_defer_session_copy(a, s->session, copy) || write_copy(a, s->session, copy, fn, ctx);
 }
 
@@ -305,12 +304,11 @@ static bool release(const struct mqtt_publisher *s, const struct mqtt_publicatio
 static void publish_unacknowledged(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice to,
                                    struct message *live)
 {
-    struct codec_out hdr;
+    SCOPED_OUT hdr = {};
     mqtt_deliver_live(s->account, s->loop, s->from, live);
     if (p->qos == 0)
         return;
     start_write(s, to, pub_header(s, p, true, &hdr), p, NULL);
-    free(hdr.ptr);
 }
 
 void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publication *said, struct mqtt_ack *a)

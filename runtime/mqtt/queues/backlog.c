@@ -216,7 +216,7 @@ static enum store_rc read_batch(struct queues *t, const struct queue *q, uint64_
                                 struct batch *b)
 {
     slice subjects[STORE_FILTERS_MAX];
-    struct byte_buf text = {0};
+    SCOPED_BUF text = {0};
     b->count = 0;
     b->next = from;
     if (t->budget <= 0)
@@ -225,7 +225,6 @@ static enum store_rc read_batch(struct queues *t, const struct queue *q, uint64_
                                         .count = q != NULL ? cover_filters(q, subjects, &text) : 0};
     enum store_rc rc =
         store_batch(stream_store(t->stream), filter, from, b->messages, QUEUES_BATCH, &b->count, &b->next);
-    buf_free(&text);
     t->budget -= (int64_t)(q == NULL ? b->count + 1 : QUEUES_BATCH);
     while (b->count > 0 && b->messages[b->count - 1].seq > last)
         b->count--;

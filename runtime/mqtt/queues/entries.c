@@ -46,7 +46,7 @@ static void set_entry_size(struct queues *t, struct queue *q, size_t body)
 void queue_write(struct queues *t, struct queue *q)
 {
     uint8_t subject[SUBJECT];
-    struct byte_buf b = {0};
+    SCOPED_BUF b = {0};
     if (t->state != QUEUES_SERVING || q->group != NULL)
         return;
     queue_settle_positions(t, q);
@@ -59,7 +59,6 @@ void queue_write(struct queues *t, struct queue *q)
     if (b.failed || !stream_store_own(t->stream, subject_of(q, subject), buf_view(&b), t->now))
         t->state = QUEUES_STALE;
     q->written = stream_last_proposed(t->stream);
-    buf_free(&b);
 }
 
 void queue_entry_stored(struct queues *t, struct queue *q, uint64_t seq)
@@ -135,7 +134,7 @@ enum store_rc queues_load(struct queues *t)
         if (rc != STORE_OK)
             return rc == STORE_EOF ? STORE_OK : rc;
         /* The message is copied, because load_entry calls the store, which invalidates `m`. */
-        struct byte_buf copy = {0};
+        SCOPED_BUF copy = {0};
         buf_slice(&copy, m.subject);
         buf_slice(&copy, m.data);
         if (copy.failed)
@@ -145,7 +144,6 @@ enum store_rc queues_load(struct queues *t)
                        slice_from(buf_view(&copy), SUBJECT));
         t->term.loaded = m.seq;
         t->budget -= 1 + (int64_t)(copy.len / 32);
-        buf_free(&copy);
     }
     return t->state == QUEUES_LOADING ? STORE_MORE : STORE_NO_MEMORY;
 }

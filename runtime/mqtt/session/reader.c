@@ -501,7 +501,7 @@ static void on_qos0_filters_removed(struct mqtt_session *s, void *, struct mqtt_
 
 void mqtt_reader_end_lowered(struct mqtt_session *s)
 {
-    struct byte_buf body = {0};
+    SCOPED_BUF body = {0};
     bool any = false;
     MQTT_EACH_FILTER(s, f)
     {
@@ -513,7 +513,6 @@ void mqtt_reader_end_lowered(struct mqtt_session *s)
     mqtt_reader_leave(s);
     const char *verb = mqtt_reader_prepare_open(s, (struct queue_spec){.fence = fence_of(s)}, &body);
     send_queue_request(s->reader, verb, &body, on_qos0_filters_removed);
-    buf_free(&body);
 }
 
 /* ---- deleting ---- */

@@ -209,7 +209,7 @@ static bool write_next(struct consumer_store *c)
 {
     char path[DISK_PATH_MAX];
     struct state_write *w = c->out;
-    struct byte_buf record = {0};
+    SCOPED_BUF record = {0};
     uint64_t at = w->next.size;
     if (c->version == VERSION_UNKNOWN || !files_path(path, c->dir, STATE_NEXT_FILE))
         return false;
@@ -225,7 +225,6 @@ static bool write_next(struct consumer_store *c)
                                    : storage_write_at(c->host.disk, path, 0, at, buf_view(&record)) == 0);
     w->changed_in_next = c->changed.len;
     w->next.size = written ? w->next.size : 0;
-    buf_free(&record);
     return written;
 }
 
@@ -382,7 +381,7 @@ static enum store_rc open_files(struct consumer_store *c, slice meta, char why[6
 {
     char context[1024];
     struct hash_key sum = sum_key(c);
-    struct meta_file m;
+    SCOPED_META m = {};
     enum store_rc rc;
     enum meta_fault fault =
         meta_read(c->host.disk, c->dir, &sum, false, &c->keys, key_context(c, context, sizeof context), &m);
@@ -405,7 +404,6 @@ static enum store_rc open_files(struct consumer_store *c, slice meta, char why[6
              : m.fault_rc != STORE_OK                              ? m.fault_rc
                                                                    : STORE_CORRUPT;
     }
-    meta_free(&m);
     return rc;
 }
 

@@ -69,17 +69,15 @@ static enum store_rc read_mark(struct file_store *fs, struct meta_file *m, bool 
 enum store_rc store_meta_is_marked(struct store *s, bool *is_marked)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
-    struct meta_file m;
-    enum store_rc rc = read_mark(fs_of(s), &m, is_marked);
-    meta_free(&m);
-    return rc;
+    SCOPED_META m = {};
+    return read_mark(fs_of(s), &m, is_marked);
 }
 
 enum store_rc store_mark_meta(struct store *s)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     struct file_store *fs = fs_of(s);
-    struct meta_file m;
+    SCOPED_META m = {};
     bool is_marked;
     if (fs->closed)
         return STORE_CLOSED;
@@ -88,7 +86,6 @@ enum store_rc store_mark_meta(struct store *s)
         buf_u8(&m.json, ' ');
         rc = m.json.failed ? STORE_NO_MEMORY : fs_write_meta(fs, buf_view(&m.json));
     }
-    meta_free(&m);
     return rc;
 }
 
@@ -108,7 +105,7 @@ static enum store_rc write_meta_keyed(struct file_store *fs, slice meta)
  * configured is converted. */
 static enum store_rc open_meta(struct file_store *fs, slice meta)
 {
-    struct meta_file m;
+    SCOPED_META m = {};
     enum meta_fault fault = meta_read(fs->host.disk, fs->dir, &fs->hash, false, &fs->keys, fs_name(fs), &m);
     enum store_rc rc = STORE_OK;
     bool is_damaged = meta.len > 0 && strcmp(m.file_sum, m.real_sum) != 0;
@@ -143,7 +140,6 @@ static enum store_rc open_meta(struct file_store *fs, slice meta)
         rc = m.fault_rc != STORE_OK ? m.fault_rc : STORE_CORRUPT;
         break;
     }
-    meta_free(&m);
     return rc;
 }
 
@@ -342,7 +338,7 @@ bool file_store_takes_long(struct disk *disk, const char *dir)
 {
     char msgs[DISK_PATH_MAX], path[DISK_PATH_MAX];
     struct disk_stat index = {0}, block = {0};
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     unsigned long highest = 0, count = 0;
     if (!files_path(msgs, dir, "msgs") || !files_path(path, msgs, "index.db"))
         return false;
@@ -359,7 +355,6 @@ bool file_store_takes_long(struct disk *disk, const char *dir)
             highest = n > highest ? n : highest;
         }
     }
-    files_free_list(&list);
     snprintf(path, sizeof path, "%.*s/%lu.blk", DISK_PATH_MAX - 32, msgs, highest);
     return count > 0 && (!there || (disk_stat(disk, path, &block) == 0 && block.mtime_ns > index.mtime_ns));
 }

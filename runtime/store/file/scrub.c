@@ -24,7 +24,7 @@ struct scrub {
 static void check_file(void *ctx)
 {
     struct scrub *s = ctx;
-    struct byte_buf plain = {0};
+    SCOPED_BUF plain = {0};
     struct record r = {0};
     s->rc = block_file_plain(&s->file, &plain);
     for (size_t at = 0; s->rc == STORE_OK && at < plain.len; at += r.size) {
@@ -33,7 +33,6 @@ static void check_file(void *ctx)
         else if (r.kind == RECORD_MESSAGE)
             seqset_insert(&s->found, r.seq);
     }
-    buf_free(&plain);
 }
 
 /* Returns the first block with a number above `number` that has bytes on the disk, or NULL. */

@@ -195,7 +195,7 @@ enum store_rc blocks_db_read(slice file, const struct hash_key *key, struct bloc
                              struct listed_losses *losses)
 {
     struct byte_reader in = byte_reader_of(file);
-    struct byte_buf changes = {0};
+    SCOPED_BUF changes = {0};
     *blocks = (struct block_list){0};
     *losses = (struct listed_losses){0};
     enum store_rc rc = take_frame(&in, key, true, &changes, losses, &blocks->applied);
@@ -203,7 +203,6 @@ enum store_rc blocks_db_read(slice file, const struct hash_key *key, struct bloc
         rc = take_frame(&in, key, false, &changes, losses, &blocks->applied);
     if (rc == STORE_OK)
         rc = apply_changes((void *)changes.ptr, changes.len / sizeof(struct change), blocks);
-    buf_free(&changes);
     if (rc != STORE_OK) {
         blocks->applied = (struct store_applied){0};
         free(losses->ranges);

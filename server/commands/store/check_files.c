@@ -212,7 +212,7 @@ void check_blocks(struct check *c)
         qsort(c->blocks, c->block_count, sizeof c->blocks[0], rising);
     for (size_t i = 0; i < c->block_count; i++) {
         struct block_seen *b = &c->blocks[i];
-        struct byte_buf plain = {0};
+        SCOPED_BUF plain = {0};
         snprintf(name, sizeof name, "%u.blk", b->index);
         b->readable = block_plain(c, b->index, name, &plain);
         if (b->readable) {
@@ -221,7 +221,6 @@ void check_blocks(struct check *c)
                 memcpy(b->last_sum, plain.ptr + plain.len - 8, 8);
             walk_block(c, name, &plain, b);
         }
-        buf_free(&plain);
     }
 }
 
@@ -340,7 +339,7 @@ static void decode_index(struct check *c, slice plain)
 void check_index(struct check *c)
 {
     char path[DISK_PATH_MAX];
-    struct byte_buf file = {0}, plain = {0};
+    SCOPED_BUF file = {0}, plain = {0};
     struct hash_key key = hash_key_of(slice_str(c->stream->name));
     if (!msgs_path(c, "index.db", path))
         return;
@@ -365,8 +364,6 @@ void check_index(struct check *c)
         else
             check_add(c, in_file(FINDING_DAMAGE, "index.db"), "it does not decrypt");
     }
-    buf_free(&file);
-    buf_free(&plain);
 }
 
 /* ---- thw.db, sched.db, sources.db ---- */

@@ -130,7 +130,7 @@ static bool open_anyhow(struct salvage_state *r, const struct tree_stream *s, st
     int rc = files_path(path, s->dir, "meta.key") ? disk_stat(r->tree->disk, path, &st) : -ENAMETOOLONG;
     if (rc != -ENOENT && (rc != 0 || !drop_sealed_metadata(r, o, path, st.size)))
         return false;
-    struct byte_buf lifted = {0};
+    SCOPED_BUF lifted = {0};
     bool known = files_path(path, s->dir, "meta.inf") &&
                  files_read(r->tree->disk, path, 16u << 20, &o->meta.json) == STORE_OK &&
                  repair_lift_limits(&o->meta.json, &lifted) &&
@@ -143,7 +143,6 @@ static bool open_anyhow(struct salvage_state *r, const struct tree_stream *s, st
                  (int)lifted.len, (const char *)lifted.ptr);
         tool_damage(r->tool, s, text);
     }
-    buf_free(&lifted);
     if (!known) {
         stream_config_free(&o->config);
         o->meta.json.len = 0;
@@ -291,7 +290,7 @@ static enum store_rc copy_file(struct salvage_state *r, const char *from_dir, co
                                const char *name)
 {
     char from[DISK_PATH_MAX], to[DISK_PATH_MAX];
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     if (!files_path(from, from_dir, name) || !files_path(to, to_dir, name))
         return STORE_INVALID;
     enum store_rc rc = files_read(r->tree->disk, from, 1u << 30, &file);
@@ -300,20 +299,18 @@ static enum store_rc copy_file(struct salvage_state *r, const char *from_dir, co
         rc = note_write(r, files_make_dirs(r->disk, to_dir, true));
     if (rc == STORE_OK)
         rc = note_write(r, files_write(r->disk, to, buf_view(&file), to_dir));
-    buf_free(&file);
     return absent ? STORE_OK : rc;
 }
 
 static enum store_rc copy_history(struct salvage_state *r, const char *from_dir, const char *to_dir)
 {
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     enum store_rc rc = files_list_dir(r->tree->disk, from_dir, &list);
     for (size_t i = 0; rc == STORE_OK && i < list.count; i++) {
         slice name = slice_str(list.names[i]);
         if (slice_starts(name, SLICE_LIT(NOTES_PREFIX)) || slice_eq_str(name, "sources.db"))
             rc = copy_file(r, from_dir, to_dir, list.names[i]);
     }
-    files_free_list(&list);
     return rc;
 }
 
@@ -513,7 +510,7 @@ static bool copy_owner(struct salvage_state *r)
         .disk = r->tree->disk, .dir = from, .keys = {.key = t->tree.key, .prev_key = t->tree.prev_key}};
     const struct store_root target = {.disk = r->disk, .dir = r->root};
     struct owner_survey found = {.recorded = false};
-    struct byte_buf list = {0};
+    SCOPED_BUF list = {0};
     if (!files_path(from, t->tree.dir, "jetstream"))
         return check(-ENAMETOOLONG, t->tree.dir);
     bool known = owner_survey(&source, SLICE_EMPTY, &found, err);
@@ -527,7 +524,6 @@ static bool copy_owner(struct salvage_state *r)
     if (rc == STORE_OK && found.owner.member && adopt_list_read(source.disk, from, &list) == STORE_OK &&
         list.len > 0)
         rc = adopt_list_write(r->disk, r->root, buf_view(&list));
-    buf_free(&list);
     owner_survey_free(&found);
     return check(files_errno(rc), t->out_dir);
 }
@@ -546,7 +542,7 @@ static bool copy_tier_identity(struct salvage_state *r)
 static void copy_tree(struct salvage_state *r, const char *from, const char *to, unsigned depth)
 {
     char inner_from[DISK_PATH_MAX], inner_to[DISK_PATH_MAX];
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     enum store_rc rc = depth < TREE_DEPTH_MAX ? files_list_dir(r->tree->disk, from, &list) : STORE_TOO_MANY;
     if (rc == STORE_OK)
         rc = note_write(r, files_make_dirs(r->disk, to, false));
@@ -559,7 +555,6 @@ static void copy_tree(struct salvage_state *r, const char *from, const char *to,
         else
             r->tool->damage |= !check(files_errno(copy_file(r, from, to, list.names[i])), inner_from);
     }
-    files_free_list(&list);
 }
 
 /* Copies the Raft groups, which a start checks by itself, what is set aside, and the volume's ID. If every

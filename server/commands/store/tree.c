@@ -49,7 +49,7 @@ static bool wanted(const char *only, const char *name)
 static bool add_account(struct tree *t, const char *root, const char *account)
 {
     char dir[DISK_PATH_MAX], streams[DISK_PATH_MAX];
-    struct files_list l;
+    SCOPED_FILES l = {};
     if (!files_path(dir, root, account) || !files_path(streams, dir, "streams"))
         return false;
     enum store_rc rc = files_list_dir(t->disk, streams, &l);
@@ -60,7 +60,6 @@ static bool add_account(struct tree *t, const char *root, const char *account)
         if (l.is_dir[i] && l.names[i][0] != '.' && wanted(t->opt->stream, l.names[i]))
             ok = add_stream(t, account, streams, l.names[i]);
     }
-    files_free_list(&l);
     return ok;
 }
 
@@ -362,7 +361,7 @@ static bool read_consumer(struct opened *o, const char *obs, const char *name, s
     if (c->name == NULL || !files_path(dir, obs, name))
         return false;
     struct hash_key sum = hash_key_consumer(stream, slice_str(name));
-    struct meta_file m;
+    SCOPED_META m = {};
     struct store_keys keys = o->keys;
     int n = snprintf(context, sizeof context, "%.*s.%s", (int)stream.len, (const char *)stream.ptr, name);
     enum meta_fault fault =
@@ -374,7 +373,6 @@ static bool read_consumer(struct opened *o, const char *obs, const char *name, s
         buf_slice(&c->config, buf_view(&m.json));
         check_config(c);
     }
-    meta_free(&m);
     return !c->config.failed;
 }
 
@@ -386,7 +384,7 @@ static int by_name(const void *a, const void *b)
 bool tree_consumers(struct opened *o, struct tree_consumer **out, size_t *count)
 {
     char obs[DISK_PATH_MAX];
-    struct files_list l;
+    SCOPED_FILES l = {};
     *out = NULL;
     *count = 0;
     files_path(obs, o->where->dir, "obs");
@@ -399,7 +397,6 @@ bool tree_consumers(struct opened *o, struct tree_consumer **out, size_t *count)
         if (l.is_dir[i])
             ok = read_consumer(o, obs, l.names[i], &(*out)[(*count)++]);
     }
-    files_free_list(&l);
     if (ok)
         qsort(*out, *count, sizeof **out, by_name);
     return ok;

@@ -47,7 +47,7 @@ static bool may_have_consumer_aside(const struct store_root *root, const struct 
 static bool may_have_unassigned_consumer(struct stored_account a, const struct asset_stream *s)
 {
     char dir[DISK_PATH_MAX], meta[DISK_PATH_MAX], stream[JS_NAME_MAX + 1];
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     snprintf(stream, sizeof stream, "%.*s", ROOT_TEXT(s->name));
     if (!root_path(a.root, dir, "%.*s/streams/%s/obs", ROOT_TEXT(s->account), stream))
         return true;
@@ -63,7 +63,6 @@ static bool may_have_unassigned_consumer(struct stored_account a, const struct a
         may = found == NULL || !found->config.direct; /* A direct consumer never has an assignment. */
         stored_free_consumers(found);
     }
-    files_free_list(&list);
     return may;
 }
 

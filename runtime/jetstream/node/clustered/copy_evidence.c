@@ -24,7 +24,7 @@ enum copy_fact js_copy_find_directory(const struct js_clustered *c, slice accoun
 {
     const struct store_root *r = &c->node->root;
     char dir[DISK_PATH_MAX];
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     bool found = false;
     if (!root_asset_path(r, &(struct asset_name){.account = account, .stream = stream}, dir) ||
         root_has(r, dir))
@@ -35,7 +35,6 @@ enum copy_fact js_copy_find_directory(const struct js_clustered *c, slice accoun
                   files_list_dir(r->disk, dir, &list) == STORE_OK;
     for (size_t i = 0; listed && !found && i < list.count; i++)
         found = slice_eq_str(stream, list.names[i]);
-    files_free_list(&list);
     return found ? COPY_YES : COPY_UNKNOWN;
 }
 

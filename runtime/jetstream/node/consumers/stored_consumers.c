@@ -88,7 +88,7 @@ void hosted_consumers_find_failed(const struct hosted_stream *h, void (*fn)(void
         return;
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     char obs[DISK_PATH_MAX];
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     enum store_rc rc =
         files_path(obs, h->dir, "obs") ? files_list_dir(n->root.disk, obs, &list) : STORE_INVALID;
     if (rc != STORE_OK && (rc != STORE_NOT_FOUND || disk_is_link(n->root.disk, obs)))
@@ -99,5 +99,4 @@ void hosted_consumers_find_failed(const struct hosted_stream *h, void (*fn)(void
             stored_has_consumer(&n->root, h->dir, name))
             fn(ctx, name);
     }
-    files_free_list(&list);
 }

@@ -114,7 +114,7 @@ bool hosted_stream_is_large_recovery(const struct hosted_stream *h)
 {
     char msgs[DISK_PATH_MAX], path[DISK_PATH_MAX];
     struct disk *disk = h->shard->node->options.env->disk;
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     uint64_t bytes = 0;
     if (h->dir == NULL || !files_path(msgs, h->dir, "msgs") || !file_store_takes_long(disk, h->dir))
         return false;
@@ -124,7 +124,6 @@ bool hosted_stream_is_large_recovery(const struct hosted_stream *h)
         if (files_path(path, msgs, list.names[i]) && disk_stat(disk, path, &st) == 0)
             bytes += st.size;
     }
-    files_free_list(&list);
     return bytes >= LARGE;
 }
 

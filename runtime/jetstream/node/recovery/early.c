@@ -42,7 +42,7 @@ void js_early_begin(struct js_account *a)
 {
     JS_ASSERT_API_LOOP(a->node);
     char dir[DISK_PATH_MAX];
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     /* clustered_stored.c reports a directory that cannot be read. */
     if (root_path(&a->node->root, dir, "%.*s/streams", ROOT_TEXT(a->account->name)) &&
         files_list_dir(a->node->root.disk, dir, &list) == STORE_OK) {
@@ -53,7 +53,6 @@ void js_early_begin(struct js_account *a)
                 add(a, name);
         }
     }
-    files_free_list(&list);
 }
 
 static void run_ended(struct net_task *task, struct net_loop *)

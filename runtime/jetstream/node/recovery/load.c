@@ -116,14 +116,13 @@ void js_view_unrecovered(const struct js_node *n,
 static void find_stored_of(const struct js_node *n, const char *account, js_view_absent_fn fn, void *ctx)
 {
     char dir[DISK_PATH_MAX];
-    struct files_list streams = {0};
+    SCOPED_FILES streams = {0};
     bool listed = root_path(&n->root, dir, "%s/streams", account) &&
                   files_list_dir(n->root.disk, dir, &streams) == STORE_OK;
     for (size_t i = 0; listed && i < streams.count; i++) {
         if (streams.is_dir[i] && streams.names[i][0] != '.')
             fn(ctx, slice_str(account), slice_str(streams.names[i]), NULL);
     }
-    files_free_list(&streams);
 }
 
 void js_view_unserved(const struct js_node *n, js_view_absent_fn fn, void *ctx)
@@ -305,7 +304,7 @@ static struct found_consumer *read_consumers(struct js_loader *l, struct catalog
                                              struct js_failure *why)
 {
     char obs[DISK_PATH_MAX], name[JS_NAME_MAX + 1];
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     struct found_consumer *all = NULL;
     snprintf(name, sizeof name, "%.*s", LOG_SLICE(m->name));
     struct stored_account account = js_stored(l->account);
@@ -340,7 +339,6 @@ static struct found_consumer *read_consumers(struct js_loader *l, struct catalog
         else
             catalog_restored_consumer(m, c, slice_str(list.names[i]), why);
     }
-    files_free_list(&list);
     return all;
 }
 

@@ -13,21 +13,19 @@ _Static_assert((int)OWNER_ERROR_MAX <= (int)JS_NODE_ERROR_MAX, "js_node_new pass
 
 static bool is_empty(struct disk *d, const char *dir)
 {
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     bool empty = files_list_dir(d, dir, &list) == STORE_OK;
     for (size_t i = 0; empty && i < list.count; i++)
         empty = strcmp(list.names[i], DIR_LOCK_FILE) == 0 || strcmp(list.names[i], ROOT_STAGING) == 0;
-    files_free_list(&list);
     return empty;
 }
 
 static bool has_journal(const struct js_node *n)
 {
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     bool has = false, listed = files_list_dir(n->options.env->disk, n->dir, &list) == STORE_OK;
     for (size_t i = 0; listed && !has && i < list.count; i++)
         has = slice_starts(slice_str(list.names[i]), SLICE_LIT(JOURNAL_PREFIX));
-    files_free_list(&list);
     return has;
 }
 

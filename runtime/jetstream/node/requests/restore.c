@@ -116,7 +116,7 @@ static enum store_rc rewrite_meta(struct unpacker *s)
 {
     const struct restore_options *o = &s->options;
     const struct hash_key key = hash_key_of(o->store.name);
-    struct meta_file file;
+    SCOPED_META file = {};
     struct stream_config old;
     struct js_failure why = {0};
     int64_t created;
@@ -140,7 +140,6 @@ static enum store_rc rewrite_meta(struct unpacker *s)
         rc = file.fault_rc;
     else if (rc == STORE_CORRUPT && why.error == JS_ERR_INSUFFICIENT_RESOURCES)
         rc = STORE_NO_MEMORY;
-    meta_free(&file);
     return rc;
 }
 

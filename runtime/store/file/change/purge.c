@@ -97,7 +97,7 @@ static void forget_blocks(struct file_store *fs, size_t count)
 static enum store_rc unlink_oldest(struct file_store *fs, size_t count)
 {
     char path[DISK_PATH_MAX];
-    struct files_list l;
+    SCOPED_FILES l = {};
     enum store_rc rc = files_list_dir(fs->host.disk, fs->msgs, &l);
     if (rc != STORE_OK)
         return rc;
@@ -110,7 +110,6 @@ static enum store_rc unlink_oldest(struct file_store *fs, size_t count)
             files_path(path, fs->msgs, l.names[i]))
             fs_unlink_path_later(fs, path);
     }
-    files_free_list(&l);
     for (size_t i = 0; i < count; i++)
         fs_unlink_later(fs, fs->blocks[i], false);
     /* With a sync interval, earlier unlinks rely on records that are never synced now. */

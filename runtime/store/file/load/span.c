@@ -29,8 +29,8 @@ static uint64_t sequence_span_of_block(struct byte_buf *plain, const struct hash
 static enum store_rc check_directory(struct disk *disk, const char *dir, const char *folder, slice stream)
 {
     char msgs[DISK_PATH_MAX], path[DISK_PATH_MAX];
-    struct files_list list;
-    struct byte_buf plain = {0};
+    SCOPED_FILES list = {};
+    SCOPED_BUF plain = {0};
     uint64_t excess = 0;
     enum store_rc rc = files_path(msgs, dir, folder) ? files_list_dir(disk, msgs, &list) : STORE_INVALID;
     if (rc != STORE_OK)
@@ -48,8 +48,6 @@ static enum store_rc check_directory(struct disk *disk, const char *dir, const c
         excess += span > FULL_SPAN ? span - FULL_SPAN : 0;
         rc = excess > EXCESS_MAX ? STORE_TOO_MANY : rc == STORE_CORRUPT ? STORE_OK : rc;
     }
-    buf_free(&plain);
-    files_free_list(&list);
     return rc;
 }
 

@@ -327,7 +327,7 @@ static enum store_rc select_range(struct block *b, const struct matcher *f, uint
                                   struct bits *out)
 {
     const struct store_filter filter = matcher_filter(f);
-    struct byte_buf key = {0};
+    SCOPED_BUF key = {0};
     if (filter.count == 0 || filter.count > FILTERS_MAX || !block_has_summary(b))
         return STORE_NOT_FOUND;
     buf_u8(&key, f->kind == MATCH_LITERAL ? QUERY_SUBJECT : QUERY_FILTERS);
@@ -339,7 +339,6 @@ static enum store_rc select_range(struct block *b, const struct matcher *f, uint
     struct image *m = key.failed ? NULL : selection_of(b, buf_view(&key));
     if (!key.failed && m == NULL && (rc = query(b, buf_view(&key))) == STORE_OK)
         m = selection_of(b, buf_view(&key));
-    buf_free(&key);
     if (m == NULL)
         return rc == STORE_AGAIN ? rc : STORE_NOT_FOUND;
     image_touch(b->fs->host.cache, m);

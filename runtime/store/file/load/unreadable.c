@@ -50,11 +50,10 @@ enum store_rc unreadable_read(struct file_store *fs, const char *path, uint64_t 
 
 enum store_rc unreadable_renew(struct file_store *fs, const char *path, uint64_t size)
 {
-    struct byte_buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     enum store_rc rc = unreadable_read(fs, path, BLOCK_FILE_MAX, &bytes);
     if (rc == STORE_OK)
         rc = files_write(fs->host.disk, path,
                          slice_make(bytes.ptr, size < bytes.len ? (size_t)size : bytes.len), fs->msgs);
-    buf_free(&bytes);
     return rc;
 }

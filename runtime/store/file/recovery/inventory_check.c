@@ -46,7 +46,7 @@ enum store_rc inventory_load(struct file_store *fs, struct listed_losses *losses
 {
     char path[DISK_PATH_MAX];
     struct inventory *v = &fs->inventory;
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     *losses = (struct listed_losses){0};
     files_path(path, fs->dir, INVENTORY_FILE);
     enum store_rc rc = files_read(fs->host.disk, path, FILE_MAX, &file);
@@ -63,7 +63,6 @@ enum store_rc inventory_load(struct file_store *fs, struct listed_losses *losses
                files_rc_text(rc));
         rc = STORE_OK;
     }
-    buf_free(&file);
     if (v->complete)
         v->applied = v->listed.applied;
     if (!v->complete && v->listed.count > 0) {
@@ -161,7 +160,7 @@ static void drop_damaged(struct block_list *l)
  * copy from before the block was full and compressed. */
 static enum store_rc check_larger(struct file_store *fs, const struct listed_block *e, bool *older)
 {
-    struct byte_buf plain = {0};
+    SCOPED_BUF plain = {0};
     struct record r;
     size_t at = 0;
     struct block *b = block_new(fs, e->number);
@@ -170,7 +169,6 @@ static enum store_rc check_larger(struct file_store *fs, const struct listed_blo
            r.seq < e->last)
         at += r.size;
     *older = rc == STORE_OK && at == plain.len;
-    buf_free(&plain);
     block_free(b);
     return files_trouble(rc) ? rc : STORE_OK;
 }

@@ -30,12 +30,11 @@ static void blocks_of(const struct files_list *l, struct block_numbers *out)
 /* The numbers of the block files, block_number_compare. */
 enum store_rc fs_list_blocks(struct file_store *fs, struct block_numbers *out)
 {
-    struct files_list l;
+    SCOPED_FILES l = {};
     *out = (struct block_numbers){0};
     enum store_rc rc = files_list_dir(fs->host.disk, fs->msgs, &l);
     if (rc == STORE_OK)
         blocks_of(&l, out);
-    files_free_list(&l);
     return rc;
 }
 
@@ -105,14 +104,13 @@ static enum store_rc settle_old_key(struct file_store *fs, uint32_t number)
 
 enum store_rc fs_settle_old_keys(struct file_store *fs)
 {
-    struct files_list l = {0};
+    SCOPED_FILES l = {0};
     enum store_rc rc = fs->encrypted ? files_list_dir(fs->host.disk, fs->msgs, &l) : STORE_OK;
     for (size_t i = 0; rc == STORE_OK && i < l.count; i++) {
         uint32_t n = l.is_dir[i] ? 0 : fs_block_number(l.names[i], ".key.old");
         if (n != 0)
             rc = settle_old_key(fs, n);
     }
-    files_free_list(&l);
     return rc;
 }
 
@@ -145,7 +143,7 @@ static enum store_rc tidy_folder(struct file_store *fs, const struct files_list 
  * neither add nor remove the name of a block, and the first leaves the markers alone. */
 static enum store_rc survey_folder(struct file_store *fs, bool starting, struct block_numbers *out)
 {
-    struct files_list l;
+    SCOPED_FILES l = {};
     enum store_rc rc = files_list_dir(fs->host.disk, fs->msgs, &l);
     if (rc == STORE_OK)
         rc = tidy_folder(fs, &l);
@@ -155,14 +153,13 @@ static enum store_rc survey_folder(struct file_store *fs, bool starting, struct 
         blocks_of(&l, out);
     if (rc == STORE_OK && (rc = fs_survey_summaries(fs, &l, out)) != STORE_OK)
         free(out->numbers);
-    files_free_list(&l);
     return rc;
 }
 
 /* Removes the keys of blocks that were removed or never made, unless a lost block may return. */
 static void drop_orphan_keys(struct file_store *fs, const struct block_numbers *blocks)
 {
-    struct files_list l;
+    SCOPED_FILES l = {};
     if (fs->repair.files.first != 0 || files_list_dir(fs->host.disk, fs->msgs, &l) != STORE_OK)
         return; /* the next rebuild finds them again */
     for (size_t i = 0; i < l.count; i++) {
@@ -171,7 +168,6 @@ static void drop_orphan_keys(struct file_store *fs, const struct block_numbers *
         if (n != 0 && !block_numbers_have(blocks, n) && files_path(path, fs->msgs, l.names[i]))
             (void)disk_unlink(fs->host.disk, path); /* if it stays it is in nobody's way */
     }
-    files_free_list(&l);
 }
 
 /* ---- after the state is known ---- */

@@ -35,7 +35,7 @@ enum store_rc block_job_read(struct block_job *j, struct byte_buf *plain)
 
 void block_job_stage(struct block_job *j, slice content)
 {
-    struct byte_buf cipher = {0};
+    SCOPED_BUF cipher = {0};
     bool ready = j->staged != NULL;
     if (ready && j->new_key_size > 0) {
         buf_slice(&cipher, content);
@@ -44,7 +44,6 @@ void block_job_stage(struct block_job *j, slice content)
     }
     j->is_staged =
         ready && disk_pwrite(j->staged, content.ptr, content.len, 0) >= 0 && disk_sync(j->staged) == 0;
-    buf_free(&cipher);
 }
 
 static void run_block_job(void *ctx)

@@ -173,7 +173,7 @@ static enum store_rc rewrite_block_erasing(struct block *b, uint64_t seq)
 {
     BLOCKING_EXEMPT(SYNC_FOR_REWRITE);
     struct image *m;
-    struct byte_buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     size_t at, size;
     enum store_rc rc = fs_settle(b->fs); /* A failure reloads the store, which frees the block. */
     if (rc != STORE_OK)
@@ -187,7 +187,6 @@ static enum store_rc rewrite_block_erasing(struct block *b, uint64_t seq)
     if (rc == STORE_OK)
         rc = !is_last(b) && b->compressed ? block_rewrite_compressible(b, buf_view(&bytes))
                                           : block_rewrite(b, buf_view(&bytes), false);
-    buf_free(&bytes);
     return rc;
 }
 

@@ -17,28 +17,24 @@ static enum store_rc save_removed_list(struct file_store *fs, const struct remov
 {
     BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     char path[DISK_PATH_MAX];
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     files_path(path, fs->msgs, INHERITED_FILE);
     if (l->last == 0)
         return delete_file(fs, path);
     removed_list_put(&file, &fs->hash, l);
-    enum store_rc rc =
-        file.failed ? STORE_NO_MEMORY : files_write(fs->host.disk, path, buf_view(&file), fs->msgs);
-    buf_free(&file);
-    return rc;
+    return file.failed ? STORE_NO_MEMORY : files_write(fs->host.disk, path, buf_view(&file), fs->msgs);
 }
 
 enum store_rc inherited_load(struct file_store *fs)
 {
     char path[DISK_PATH_MAX];
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     if (fs->inherited.list.last > 0)
         return STORE_OK;
     files_path(path, fs->msgs, INHERITED_FILE);
     enum store_rc rc = files_read(fs->host.disk, path, FILE_MAX, &file);
     if (rc == STORE_OK)
         rc = removed_list_read(buf_view(&file), &fs->hash, &fs->inherited.list);
-    buf_free(&file);
     if (rc != STORE_CORRUPT && rc != files_rc(-EIO))
         return rc;
     fs_log(fs, 2,

@@ -107,7 +107,7 @@ static void add_frame(struct notes *n, const struct byte_buf *body)
 static void move_waiting_notes_to_frame(struct file_store *fs)
 {
     struct notes *n = fs->notes;
-    struct byte_buf sealed = {0};
+    SCOPED_BUF sealed = {0};
     uint8_t nonce[CRYPT_NONCE_MAX];
     n->deferrable_from = 0;
     if (n->waiting.len == 0)
@@ -117,7 +117,6 @@ static void move_waiting_notes_to_frame(struct file_store *fs)
         sealed.failed = !crypt_seal(&n->key, nonce, buf_view(&n->waiting), &sealed);
     }
     add_frame(n, fs->encrypted ? &sealed : &n->waiting);
-    buf_free(&sealed);
     buf_free(&n->waiting);
 }
 
@@ -520,7 +519,7 @@ static uint64_t file_number(const char *name)
 /* Creates fs->notes, as a stale log, if the store has such files. */
 static enum store_rc find_files(struct file_store *fs)
 {
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     uint64_t lowest = UINT64_MAX, highest = 0;
     enum store_rc rc = files_list_dir(fs->host.disk, fs->dir, &list);
     for (size_t i = 0; rc == STORE_OK && i < list.count; i++) {
@@ -530,7 +529,6 @@ static enum store_rc find_files(struct file_store *fs)
         lowest = number < lowest ? number : lowest;
         highest = number > highest ? number : highest;
     }
-    files_free_list(&list);
     if (highest == 0)
         return rc;
     ensure_notes_allocated(fs);
@@ -599,7 +597,7 @@ static enum store_rc reseal_file(struct disk *disk, const char *dir, const char 
 {
     /* The offset of the sealed key in the first frame. See make_head. */
     enum { KEY_AT = sizeof(uint32_t) + 2 + 8 };
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     struct crypt_key key;
     uint64_t sum = 0, new_sum = 0;
     uint8_t kek[32];
@@ -625,7 +623,6 @@ static enum store_rc reseal_file(struct disk *disk, const char *dir, const char 
         crypt_forget(&key);
         explicit_bzero(kek, sizeof kek);
     }
-    buf_free(&file);
     return rc;
 }
 
@@ -633,13 +630,12 @@ enum store_rc store_notes_reseal(struct disk *disk, const char *dir, const struc
                                  slice account)
 {
     char path[DISK_PATH_MAX];
-    struct files_list list = {0};
+    SCOPED_FILES list = {0};
     enum store_rc rc = files_list_dir(disk, dir, &list);
     for (size_t i = 0; rc == STORE_OK && i < list.count; i++) {
         if (file_number(list.names[i]) != 0)
             rc = files_path(path, dir, list.names[i]) ? reseal_file(disk, dir, path, keys, account)
                                                       : STORE_INVALID;
     }
-    files_free_list(&list);
     return rc;
 }

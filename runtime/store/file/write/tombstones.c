@@ -140,7 +140,7 @@ enum store_rc fs_copy_tombstone_records(struct block *b, slice records, uint64_t
 
 enum store_rc fs_copy_needed_tombstones(struct block *b, uint64_t most)
 {
-    struct byte_buf list = {0};
+    SCOPED_BUF list = {0};
     bool any;
     enum store_rc rc = fs_tombstones_needed(b, &any);
     if (rc != STORE_OK || !any)
@@ -148,7 +148,6 @@ enum store_rc fs_copy_needed_tombstones(struct block *b, uint64_t most)
     rc = list_needed(b, &list);
     if (rc == STORE_OK)
         rc = fs_copy_tombstone_records(b, buf_view(&list), most);
-    buf_free(&list);
     return rc;
 }
 
