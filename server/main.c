@@ -298,9 +298,9 @@ static void raise_descriptor_limit(void)
     }
 }
 
-/* Returns the resident size. If the process uses a larger share of an address limit (address_limits.h), it
- * returns that share of the budget's limit instead. From the share at which the budget goes by its ceiling,
- * it returns that share of the ceiling. */
+/* Returns the memory use for the budget, normally the resident size. If the process uses a larger fraction of
+ * an address limit (address_limits.h), the result is that fraction of the budget's limit, or of the budget's
+ * ceiling once the fraction is high enough for the ceiling to apply. */
 static int64_t measure_memory(void *program, bool reclaim)
 {
     const struct program *p = program;
@@ -309,7 +309,7 @@ static int64_t measure_memory(void *program, bool reclaim)
         allocator_reclaim();
     env_usage(p->env, &usage);
     const int64_t resident = usage.resident > 0 ? (int64_t)usage.resident + memory_of_sockets("") : 0;
-    const double share = address_limit() > 0 ? address_limit_share(allocator_unused_space()) : 0;
+    const double share = address_limit() > 0 ? address_limit_used_fraction(allocator_unused_space()) : 0;
     const int64_t mapped =
         (int64_t)(share * (double)(share < 0.85 ? p->memory.limit : memory_budget_ceiling(&p->memory)));
     return mapped > resident ? mapped : resident;

@@ -501,9 +501,9 @@ static bool make_loops(struct server *s, char *err)
     s->host.loops = net_loops_new(s->config.env, &config, &rc);
     if (s->host.loops == NULL)
         return server_fail(err, net_loops_error(rc));
-    memory_watch_start(&s->memory_watch, s->host.loops, s->config.log, link_owns);
+    memory_watch_start(&s->memory_watch, s->host.loops, s->config.log, link_is_link_connection);
     s->listener = net_listener_new(s->host.loops, &server_client_listener, s);
-    net_listener_guard(s->listener, exposure_listener_guard(&s->host, OPT_PORT_NATS));
+    net_listener_set_guard(s->listener, exposure_listener_guard(&s->host, OPT_PORT_NATS));
     if (mqtt_server_is_needed(s->options))
         s->mqtt = mqtt_server_new(&s->host, s->options, &s->jetstream);
     struct mqtt_host *mqtt = s->options->mqtt.l.port != 0 ? mqtt_server_host(s->mqtt) : NULL;
@@ -603,7 +603,7 @@ static bool open_jetstream(struct server *s, char *err)
 
 struct server *server_new(const struct server_config *config, char *err)
 {
-    struct server *s = must_aligned(alignof(struct server), sizeof *s);
+    struct server *s = must_aligned_alloc(alignof(struct server), sizeof *s);
     memset(s, 0, sizeof *s);
     s->config = *config;
     epoch_domain_init(&s->epochs);

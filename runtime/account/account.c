@@ -11,7 +11,7 @@ struct account *account_new(slice name, slice nkey, uint64_t id, uint64_t seed, 
     struct sublist_options opt = {.id = id, .seed = seed, .slots = slots};
     struct account *a = must_calloc(1, sizeof(*a) + name.len + nkey.len);
     size_t size = slots * sizeof(struct account_cell);
-    a->cells = must_aligned(alignof(struct account_cell), size);
+    a->cells = must_aligned_alloc(alignof(struct account_cell), size);
     a->sublist = sublist_new(&opt);
     memset(a->cells, 0, size);
     answers_init(&a->answers);

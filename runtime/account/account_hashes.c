@@ -22,7 +22,7 @@ static bool is_function(slice token)
            slice_eq_str(slice_from(token, token.len - 2), "}}");
 }
 
-bool account_hashes_has_function(slice subject)
+bool account_hashes_subject_has_placeholder(slice subject)
 {
     slice token;
     while (codec_subject_token(&subject, &token)) {
@@ -52,7 +52,7 @@ static const slice *account_of(slice token, const struct hashed_accounts *a, boo
 const char *account_hashes_resolve(slice *subject, const struct hashed_accounts *a, struct arena *arena)
 {
     const char *why = NULL;
-    if (!account_hashes_has_function(*subject))
+    if (!account_hashes_subject_has_placeholder(*subject))
         return NULL;
     /* A hash is shorter than the {{...}} token that it replaces, so the result and its NUL fit. */
     uint8_t *room = arena_alloc(arena, subject->len + 1);

@@ -18,6 +18,6 @@ const char *account_hashes_resolve(slice *subject, const struct hashed_accounts 
 /* Resolves the subjects of an import. Returns NULL or an error text, as account_hashes_resolve does. */
 const char *import_resolve_hashes(struct import_config *, slice importer, struct arena *);
 /* Returns whether a token of the subject has the form {{...}} of a function. */
-bool account_hashes_has_function(slice subject);
+bool account_hashes_subject_has_placeholder(slice subject);
 
 #endif

@@ -230,8 +230,8 @@ static struct account_config *all_configs(const struct builder *b)
     return all;
 }
 
-/* Gives the table a held_sharing: that of the previous table if the inputs are equal, or else an empty one.
- * Most pushes change only limits, keys or revocations. */
+/* Sets the table's compiled exports and imports (held_sharing). It reuses those of the previous table if
+ * their inputs are equal, because most JWT updates change only limits, keys or revocations. */
 static void hold_sharing(struct builder *b, const struct sharing_config *config)
 {
     slice inputs = config->lenient ? sharing_inputs(config) : SLICE_EMPTY;
@@ -321,7 +321,7 @@ static struct permissions *permissions_with_service(struct builder *b, const str
     struct permissions_config all = {.seed = 0};
     if (cfg != NULL)
         all = *cfg;
-    void *deny = callout_restrict(&all, role);
+    void *deny = callout_add_deny_entries(&all, role);
     unsigned place = b->recent_next;
     struct permissions *p = permissions_for(b, &all, name);
     b->recent[place].cfg = NULL; /* `all` goes now */

@@ -488,7 +488,7 @@ static enum auth_verdict by_bearer(struct auth *a, const struct accounts *t, con
     return a->verdict;
 }
 
-/* Returns false if a claim does not fit, with the token's reason set, and if the token's arena has failed. */
+/* Returns false if the rule cannot use a claim (the token's reason says why), or on allocation failure. */
 static bool compile_permissions(struct auth *a, const struct oidc_rule *rule,
                                 const struct oidc_issuer *issuer, enum callout_role role,
                                 struct permissions **out)
@@ -501,7 +501,7 @@ static bool compile_permissions(struct auth *a, const struct oidc_rule *rule,
     if (has_rules && !oidc_permissions_for(rule, issuer, a->bearer, &config))
         return false;
     config.seed = a->request->seed;
-    void *deny = callout_restrict(&config, role);
+    void *deny = callout_add_deny_entries(&config, role);
     *out = permissions_new(&config, NULL);
     free(deny);
     return *out != NULL || oidc_token_refuse(a->bearer, "its permissions cannot be compiled");
@@ -869,7 +869,7 @@ void auth_cancel(struct auth *a, struct epoch_reader *r)
 slice auth_verified_name(const struct auth *a, const struct accounts *t)
 {
     const struct jwt *user = a->login.user;
-    /* The key in a JWT of the auth callout service is made for one connection. */
+    /* A JWT from an auth callout has a key for only one connection, so that key names no user. */
     if (user != NULL)
         return user->name.len > 0 || a->login.called_out ? user->name : user->subject;
     if (a->reason == AUTH_OIDC)

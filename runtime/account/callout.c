@@ -95,7 +95,7 @@ bool callout_is_service(const struct accounts *t, const struct account *bound, s
            slice_eq(bound->name, c->account.len > 0 ? c->account : SLICE_LIT(ACCOUNT_GLOBAL));
 }
 
-void *callout_restrict(struct permissions_config *config, enum callout_role role)
+void *callout_add_deny_entries(struct permissions_config *config, enum callout_role role)
 {
     const struct permission_entry reserved[] = {{SLICE_LIT(CALLOUT_SUBJECT), SLICE_EMPTY},
                                                 {SLICE_LIT(CALLOUT_INBOX ">"), SLICE_EMPTY}};
@@ -112,7 +112,7 @@ void *callout_restrict(struct permissions_config *config, enum callout_role role
     return all;
 }
 
-enum nkey_alg callout_algorithm(const struct accounts *t, const struct callout_config *c)
+enum nkey_alg callout_signing_algorithm(const struct accounts *t, const struct callout_config *c)
 {
     bool has_classical_user = false;
     for (size_t i = 0; i < c->user_count; i++)
@@ -193,7 +193,8 @@ void callout_answer_free(struct callout_answer *a)
 
 /* ---- validating the response ---- */
 
-static bool is_from_issuer(const struct jwt *j, const struct callout_config *c, const struct accounts *t)
+static bool is_signed_by_callout_issuer(const struct jwt *j, const struct callout_config *c,
+                                        const struct accounts *t)
 {
     return accounts_allow_algorithms(t, j->algorithms) && jwt_is_signed_by(j, c->issuer);
 }
@@ -210,9 +211,10 @@ static bool check_signer(struct callout_answer *a, const struct callout_asked *a
              SHOWN(issuer_account));
         return false;
     }
-    bool known = asked->operator_mode ? account != NULL && trust_account_signed(accounts_trust(t), account,
-                                                                                a->response, &signer)
-                                      : is_from_issuer(a->response, c, t);
+    bool known = asked->operator_mode
+                     ? account != NULL &&
+                           trust_account_key_has_signed(accounts_trust(t), account, a->response, &signer)
+                     : is_signed_by_callout_issuer(a->response, c, t);
     if (!known)
         fail(a, "auth callout signing key is unknown");
     return known;
@@ -265,7 +267,7 @@ static enum login_verdict judge_configured(struct callout_answer *a, const struc
              SHOWN(c->account));
         return LOGIN_REFUSED;
     }
-    if (!is_from_issuer(u, c, t)) {
+    if (!is_signed_by_callout_issuer(u, c, t)) {
         fail(a, "wrong issuer for auth callout response on account \"%.*s\", expected \"%.*s\" got \"%.*s\"",
              SHOWN(c->account), SHOWN(c->issuer), SHOWN(u->issuer));
         return LOGIN_REFUSED;

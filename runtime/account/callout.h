@@ -46,11 +46,11 @@ bool callout_is_service(const struct accounts *t, const struct account *bound, s
 
 /* Adds the deny entries of the role to *config. Returns the memory that the lists then point into, which the
  * caller frees. */
-void *callout_restrict(struct permissions_config *config, enum callout_role role);
+void *callout_add_deny_entries(struct permissions_config *config, enum callout_role role);
 
 /* Returns the algorithm with which the server signs its requests to this service. A service that shows no
  * sign of knowing ML-DSA gets Ed25519, if that is allowed. */
-enum nkey_alg callout_algorithm(const struct accounts *t, const struct callout_config *c);
+enum nkey_alg callout_signing_algorithm(const struct accounts *t, const struct callout_config *c);
 
 /* ---- the response ---- */
 

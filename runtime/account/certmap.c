@@ -261,7 +261,7 @@ char *cert_name_text(const struct X509_name_st *name)
 {
     struct cert_identity *id = must_calloc(1, sizeof(*id));
     bool ok = read_subject(id, name) && write_subject(id);
-    char *text = ok ? must_text(id->subject, id->subject_len) : NULL;
+    char *text = ok ? must_copy_as_string(id->subject, id->subject_len) : NULL;
     cert_identity_free(id);
     return text;
 }

@@ -144,7 +144,7 @@ static bool is_valid_activation(const struct claimed_world *w, const struct jwt 
     slice owner = t->activation.issuer_account.len > 0 ? t->activation.issuer_account : t->issuer;
     const struct claim_export *e = export_of(w, exporter, im->type, subject);
     return e != NULL && slice_eq(owner, exporter->subject) &&
-           trust_account_signed(w->trust, exporter, t, &signer) && slice_eq(t->subject, importer) &&
+           trust_account_key_has_signed(w->trust, exporter, t, &signer) && slice_eq(t->subject, importer) &&
            t->activation.kind == im->type && codec_subject_subset(subject, t->activation.subject) &&
            jwt_time_fault(t, now) == NULL && (t->expires == 0 || t->expires > now) &&
            !login_is_revoked(&e->revocations, importer, t->issued);
@@ -300,8 +300,8 @@ static struct permission_list list_of(const struct codec_json_strings *texts, st
     return (struct permission_list){items, texts->count};
 }
 
-/* Some JWT libraries write an empty allow list for a missing one. So it allows nothing only where the Go
- * server says so: for publishing, beside a deny rule. */
+/* Some JWT libraries write an empty allow list for a missing one. As in the Go server, an empty list
+ * therefore denies everything only if it is for publishing and there is also a deny rule. */
 static struct permission_rules rules_of(const struct claim_rules *r, struct permission_entry **room)
 {
     bool any = r->allow.count + r->deny.count > 0;
@@ -343,7 +343,7 @@ struct permissions *claimed_permissions(const struct claim_permissions *p, enum 
     config.subscribe.restricted = false;
     config.max_responses = p->responses.max;
     config.response_ns = p->responses.ttl;
-    void *deny = callout_restrict(&config, role);
+    void *deny = callout_add_deny_entries(&config, role);
     struct permissions *made = permissions_new(&config, NULL);
     free(deny);
     free(items);

@@ -85,7 +85,7 @@ static enum login_verdict find_account(struct judge *j)
 /* Finds the key that issued the user JWT, and applies its scope. */
 static enum login_verdict find_signer(struct judge *j)
 {
-    if (!trust_account_signed(accounts_trust(j->table), j->account, j->user, &j->signer))
+    if (!trust_account_key_has_signed(accounts_trust(j->table), j->account, j->user, &j->signer))
         return refuse(j, "User JWT issuer is not known");
     if (j->signer == NULL || !j->signer->scoped)
         return LOGIN_OK;

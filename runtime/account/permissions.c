@@ -15,7 +15,7 @@
 
 /* ---- compiling ---- */
 
-/* Returns false for a pattern with too many tokens, and with *bad set for an invalid one. */
+/* Returns false if a pattern has too many tokens or is invalid. For an invalid one it sets *bad. */
 static bool compile_list(const struct permission_list *list, struct subject_set **out, slice *bad)
 {
     *out = subject_set_new();
@@ -51,7 +51,8 @@ static bool names_application_subjects(slice entry)
 
 static bool is_own_inbox(slice entry)
 {
-    return is_inbox(entry) && (!slice_starts(entry, SLICE_LIT("_INBOX.")) || permissions_is_one_inbox(entry));
+    return is_inbox(entry) &&
+           (!slice_starts(entry, SLICE_LIT("_INBOX.")) || permissions_is_single_inbox_pattern(entry));
 }
 
 /* Compiles the wanted entries of a valid list. Without any, *out stays NULL. */
@@ -174,14 +175,14 @@ bool permissions_have_subscribe_deny(const struct permissions *p)
     return p != NULL && p->subscribe.deny != NULL;
 }
 
-bool permissions_deny_user_subjects(const struct permissions *p)
+bool permissions_deny_application_subjects(const struct permissions *p)
 {
     return p != NULL && p->hiding_entry.len > 0;
 }
 
-void permissions_put_denied(const struct permissions *p, slice queue, struct codec_out *out)
+void permissions_write_subscribe_denies(const struct permissions *p, slice queue, struct codec_out *out)
 {
-    subject_set_put(p->subscribe.deny, queue, out);
+    subject_set_write_patterns(p->subscribe.deny, queue, out);
 }
 
 bool permissions_name_reply(const struct permissions *p, slice subject)
@@ -195,7 +196,7 @@ static int64_t or_default(int64_t value, int64_t fallback)
     return value == 0 ? fallback : value;
 }
 
-/* Peers and stored rules take an empty allow list for a missing one, so they get a deny entry instead. */
+/* Peers and stored rules treat an empty allow list as a missing one, so a deny entry replaces it. */
 static struct permission_rules rules_with_explicit_deny(struct permission_rules rules)
 {
     static const struct permission_entry everything = {{(const uint8_t *)">", 1}, {NULL, 0}};
@@ -327,7 +328,7 @@ static bool overlaps_in_domain(slice entry, slice pattern)
     return codec_subject_collide(entry, pattern);
 }
 
-bool permissions_allow_some_domain_api(const struct permissions *p, slice pattern)
+bool permissions_allow_api_of_some_domain(const struct permissions *p, slice pattern)
 {
     return permissions_publish_some(p, pattern) &&
            (p == NULL || p->publish.allow == NULL ||
@@ -350,7 +351,7 @@ bool permissions_publish_as(const struct permissions *p, slice subject, slice lo
 
 /* Returns whether the allow list covers a request with the filter "$O.BUCKET.M.>", by which clients list an
  * object store. An object's name is one token there, so an entry that ends with "M.*" covers it. */
-static bool allows_object_list(const struct compiled_rules *r, slice subject, slice queue)
+static bool allows_object_store_listing(const struct compiled_rules *r, slice subject, slice queue)
 {
     char text[1024];
     if (r->allow == NULL || subject.len > sizeof text || subject.len < 4 ||
@@ -370,7 +371,7 @@ bool permissions_reads_too_much(const struct permissions *p, bool publish, slice
     if (p == NULL || !permissions_is_wildcard_read(subject))
         return false;
     const struct compiled_rules *r = publish ? &p->publish : &p->subscribe;
-    return !allows_all(r, subject, queue) && !allows_object_list(r, subject, queue);
+    return !allows_all(r, subject, queue) && !allows_object_store_listing(r, subject, queue);
 }
 
 bool permissions_publish_static(const struct permissions *p, slice subject)
@@ -471,7 +472,7 @@ bool permissions_inbox_may_be_foreign(const struct permissions *p, slice subject
            (p->own_inboxes == NULL || !subject_set_covers(p->own_inboxes, subject, SLICE_EMPTY));
 }
 
-bool permissions_is_one_inbox(slice pattern)
+bool permissions_is_single_inbox_pattern(slice pattern)
 {
     slice rest = reply_prefix_strip(pattern), token;
     return is_inbox(rest) && codec_subject_token(&rest, &token) &&
@@ -561,10 +562,10 @@ bool permissions_hides_mqtt(const struct permissions *p, slice subject, slice qu
 
 /* ---- stored messages ---- */
 
-bool permissions_hides_stored(const struct permissions *p, slice subject, slice queue)
+bool permissions_deny_stored_subject(const struct permissions *p, slice subject, slice queue)
 {
     return !permissions_deliver(p, subject, queue) ||
-           (permissions_deny_user_subjects(p) &&
+           (permissions_deny_application_subjects(p) &&
             (is_inbox(subject) || permissions_hides_mqtt(p, subject, queue)));
 }
 
@@ -573,9 +574,9 @@ bool permissions_begins_with_wildcard(slice pattern)
     return slice_eq_str(pattern, ">") || slice_eq_str(pattern, "*") || slice_starts(pattern, SLICE_LIT("*."));
 }
 
-/* A leading wildcard stands for an application's token. A second token in lower case rules out the servers'
- * own subjects. A stream stores inboxes only under a literal first token. */
-slice permissions_find_stored_deny(const struct permissions *p, slice pattern, bool is_vague)
+/* A leading wildcard normally stands for an application's token. It cannot match the servers' own subjects if
+ * the second token is in lower case. Streams store inboxes only under a literal first token. */
+slice permissions_find_deny_for_stored_subjects(const struct permissions *p, slice pattern, bool is_vague)
 {
     slice rest = pattern, first, second = SLICE_EMPTY;
     if (codec_subject_token(&rest, &first))
@@ -583,7 +584,7 @@ slice permissions_find_stored_deny(const struct permissions *p, slice pattern, b
     const bool is_wild = permissions_begins_with_wildcard(pattern),
                is_lower = second.len > 0 && second.ptr[0] >= 'a' && second.ptr[0] <= 'z';
     const slice entry = permissions_find_deny(p, false, pattern, is_wild && (is_vague || is_lower));
-    if (entry.len > 0 || !permissions_deny_user_subjects(p))
+    if (entry.len > 0 || !permissions_deny_application_subjects(p))
         return entry;
     if (is_inbox(pattern) || (is_wild && !is_vague && codec_subject_has_wildcard(second)))
         return p->hiding_entry;
@@ -595,7 +596,7 @@ slice permissions_find_stored_deny(const struct permissions *p, slice pattern, b
     return slice_starts(pattern, SLICE_LIT("$MQTT.")) ? p->hiding_entry : SLICE_EMPTY;
 }
 
-bool permissions_overlap_replies(const struct permissions *p, slice pattern)
+bool permissions_overlap_reply_subjects(const struct permissions *p, slice pattern)
 {
     return find_overlap(p->replies, pattern).len > 0;
 }
@@ -628,8 +629,8 @@ const char *permissions_rule(const struct permissions *p, bool publish, slice su
                : "reserved for the server";
 }
 
-const char *permissions_allowing_rule(const struct permissions *p, slice subject,
-                                      char text[PERMISSIONS_RULE_TEXT])
+const char *permissions_describe_publish_allow_rule(const struct permissions *p, slice subject,
+                                                    char text[PERMISSIONS_RULE_TEXT])
 {
     if (p->publish.allow == NULL)
         return "no deny entry matches";

@@ -35,7 +35,7 @@ struct permission_rules {
 
 enum {
     PERMISSIONS_RESPONSES_DEFAULT = 1,
-    /* Above this many recorded replies the stale ones are dropped. Without allow_responses it is the limit.
+    /* Above this many recorded reply subjects, stale ones are dropped. Without allow_responses it is a cap.
      */
     PERMISSIONS_REPLIES_PRUNE = 4096,
     PERMISSIONS_REPLIES_MAX = 65536,     /* beyond it the oldest record is dropped ... */
@@ -102,7 +102,7 @@ slice permissions_find_deny(const struct permissions *p, bool publish, slice pat
 bool permissions_publish_some(const struct permissions *p, slice pattern);
 /* [any] Like permissions_publish_some, for a pattern that begins with "$JS.*.API.". An entry such as
  * "$JS.ACK.>" names no domain, and so does not count. Takes time in proportion to the allow list. */
-bool permissions_allow_some_domain_api(const struct permissions *p, slice pattern);
+bool permissions_allow_api_of_some_domain(const struct permissions *p, slice pattern);
 /* [any] Returns whether the user may publish to `local`, which is another name for the subject, and no deny
  * entry refuses the subject itself. An empty `local` gives false. */
 bool permissions_publish_as(const struct permissions *p, slice subject, slice local);
@@ -141,10 +141,10 @@ bool permissions_tracks_replies(const struct permissions *p);
 /* [any] Returns whether permissions_note_reply would record the reply subject. p may be NULL. */
 bool permissions_would_record_reply(const struct permissions *p, slice reply);
 
-/* [any, under the connection's lock] A message with this reply subject is delivered to the connection: unless
- * it may publish there anyway, the reply is opened to it. Each further request with the same reply subject
- * adds its own allowance and restarts the time. Without allow_responses, only an inbox that the user could
- * not name otherwise is recorded, for permissions_may_forward_reply. `now` is monotonic. */
+/* [any, under the connection's lock] Records that the connection receives a message with this reply subject,
+ * and so may respond there. Each further request with the same reply subject adds its own allowance and
+ * restarts the timeout. Without allow_responses, it records only an inbox that the user could not otherwise
+ * use as a reply subject, for permissions_may_forward_reply. `now` is monotonic. */
 void permissions_note_reply(const struct permissions *p, struct permissions_replies *r, slice reply,
                             int64_t now);
 
@@ -173,11 +173,11 @@ bool permissions_receive(const struct permissions *p, slice subject, slice queue
 bool permissions_subscribe(const struct permissions *p, slice subject, slice queue);
 
 /* [any] Returns whether the subject is an inbox that may be another user's, and this user may not read
- * everything. Only a subscription for which permissions_is_one_inbox holds may then receive the message.
- * Libraries choose a random second token, which keeps their replies apart. */
+ * everything. Only a subscription for which permissions_is_single_inbox_pattern holds may then receive the
+ * message. Libraries choose a random second token, which keeps their replies apart. */
 bool permissions_inbox_may_be_foreign(const struct permissions *p, slice subject);
 /* Returns whether the pattern is an inbox without a wildcard as its second token. */
-bool permissions_is_one_inbox(slice pattern);
+bool permissions_is_single_inbox_pattern(slice pattern);
 #define PERMISSIONS_INBOX_RULE                                                                               \
     "other users share the inboxes, so a subscription there needs a literal second token: for a wider one, " \
     "allow a prefix such as \"_INBOX_name.>\" in subscribe"
@@ -186,11 +186,11 @@ bool permissions_is_one_inbox(slice pattern);
 bool permissions_have_subscribe_deny(const struct permissions *p);
 /* [any] Returns whether the subscribe deny list has an entry without a queue that covers more than inboxes
  * and the servers' own subjects. */
-bool permissions_deny_user_subjects(const struct permissions *p);
+bool permissions_deny_application_subjects(const struct permissions *p);
 struct codec_out;
 /* [any] Appends a space and the subject of each subscribe deny entry that applies to this queue, which may be
  * empty. The list must exist. */
-void permissions_put_denied(const struct permissions *p, slice queue, struct codec_out *out);
+void permissions_write_subscribe_denies(const struct permissions *p, slice queue, struct codec_out *out);
 
 /* [any] Also returns true for a plain subscription with wildcards of which the allow list admits only a part.
  * The caller must then check the subject of each message with permissions_receive. */
@@ -219,15 +219,15 @@ bool permissions_hides_mqtt(const struct permissions *p, slice subject, slice qu
 /* ---- stored messages ---- */
 
 /* [any] Returns whether the deny list hides a message that is stored under this subject. With
- * permissions_deny_user_subjects, MQTT's messages are judged by their topic. Stored inboxes and MQTT's other
- * records can hold any payload, and are then hidden too. */
-bool permissions_hides_stored(const struct permissions *p, slice subject, slice queue);
+ * permissions_deny_application_subjects, MQTT's messages are judged by their topic. Stored inboxes and MQTT's
+ * other records can hold any payload, and are then hidden too. */
+bool permissions_deny_stored_subject(const struct permissions *p, slice subject, slice queue);
 /* [any] Returns a deny entry that hides a stored subject of the pattern, or an empty slice. With `is_vague`,
  * a leading wildcard does not stand for inboxes or the servers' own subjects. The permissions own the result.
  */
-slice permissions_find_stored_deny(const struct permissions *p, slice pattern, bool is_vague);
+slice permissions_find_deny_for_stored_subjects(const struct permissions *p, slice pattern, bool is_vague);
 /* [any] Returns whether an entry of `reply_subjects` overlaps the pattern. */
-bool permissions_overlap_replies(const struct permissions *p, slice pattern);
+bool permissions_overlap_reply_subjects(const struct permissions *p, slice pattern);
 bool permissions_begins_with_wildcard(slice pattern);
 
 /* ---- for the log ---- */
@@ -240,7 +240,7 @@ const char *permissions_rule(const struct permissions *p, bool publish, slice su
                              char text[PERMISSIONS_RULE_TEXT]);
 /* [any] Returns the text of the rule that lets the user publish on the subject, such as `allow entry "a.>"`.
  * p must not be NULL. */
-const char *permissions_allowing_rule(const struct permissions *p, slice subject,
-                                      char text[PERMISSIONS_RULE_TEXT]);
+const char *permissions_describe_publish_allow_rule(const struct permissions *p, slice subject,
+                                                    char text[PERMISSIONS_RULE_TEXT]);
 
 #endif

@@ -78,7 +78,8 @@ bool principal_may_respond(struct principal *p, struct outbox *o, slice subject,
     return ok;
 }
 
-bool principal_may_forward(struct principal *p, struct outbox *o, slice reply, int64_t now, bool count)
+bool principal_may_forward_reply_subject(struct principal *p, struct outbox *o, slice reply, int64_t now,
+                                         bool count)
 {
     outbox_lock(o);
     const bool ok = permissions_may_forward_reply(p->perms, &p->replies, reply, now, count);
@@ -299,7 +300,7 @@ static bool is_unchanged(const struct accounts *t, const struct jwt *user, const
     const struct claim_signer *signer;
     return account != NULL && trust_admits(accounts_trust(t), login_account(user)) &&
            accounts_claims(t, login_account(user)) == account &&
-           trust_account_signed(accounts_trust(t), account, user, &signer) &&
+           trust_account_key_has_signed(accounts_trust(t), account, user, &signer) &&
            accounts_allow_algorithms(t, 1u << nkey_alg_of(user->key));
 }
 

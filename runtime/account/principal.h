@@ -29,7 +29,7 @@ struct principal {
     uint32_t free_acks;
     bool limited;                /* True if `rate` is set. */
     bool checks_deliveries;      /* A client's principal_must_check_deliveries, under the outbox lock. */
-    bool denies_reading;         /* permissions_have_subscribe_deny of `perms`, under the same lock */
+    bool denies_reading;         /* caches permissions_have_subscribe_deny(perms); same lock as `perms` */
     atomic_uint withheld_logged; /* delivery/withheld.h */
     uint32_t max_subs;           /* The subscription limit. 0 means no limit, unless `no_subs` is set. */
     bool has_second_password;    /* The login has used its user's second password. */
@@ -52,7 +52,8 @@ bool principal_must_check_deliveries(struct account *a, const struct permissions
 bool principal_may_respond(struct principal *p, struct outbox *o, slice subject, int64_t now, bool count);
 
 /* Calls permissions_may_forward_reply under the connection's lock. The principal must have permissions. */
-bool principal_may_forward(struct principal *p, struct outbox *o, slice reply, int64_t now, bool count);
+bool principal_may_forward_reply_subject(struct principal *p, struct outbox *o, slice reply, int64_t now,
+                                         bool count);
 
 /* A delivery may be answered by a progress report and an ack. */
 enum { PRINCIPAL_ACKS_PER_DELIVERY = 2, PRINCIPAL_FREE_ACKS_MAX = 1 << 20, PRINCIPAL_ACK_BYTES = 256 };

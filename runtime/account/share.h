@@ -134,14 +134,14 @@ struct share {
     size_t service_export_count, stream_export_count;
     struct service_import *services;
     size_t service_count;
-    uint64_t import_initials; /* a bit for each first byte of an import; see share_may_import */
+    uint64_t import_initials; /* a bit for each first byte of an import; see share_may_match_service_import */
     struct share_stream *streams;
     size_t stream_count;
 };
 
-/* Returns false if the first byte of the subject, which must not be empty, shows that no service import takes
- * it. The imports that every account has from the system account do not count. */
-static inline bool share_may_import(const struct share *s, slice subject)
+/* A quick filter by the first byte of the subject, which must not be empty. Returns false if no service
+ * import can match. It ignores the imports that every account has from the system account. */
+static inline bool share_may_match_service_import(const struct share *s, slice subject)
 {
     return (s->import_initials >> (subject.ptr[0] & 63) & 1) != 0;
 }

@@ -516,7 +516,7 @@ static void compile_stamp_subjects(struct builder *b, struct share *s, const str
         const slice pattern = arena_copy(b->arena, list->subjects[i]);
         if (list->ignores_case)
             text_to_lower((uint8_t *)(uintptr_t)pattern.ptr, pattern.len);
-        /* The set refuses only invalid patterns. A forged publisher's header is still removed there. */
+        /* Only an invalid pattern fails. Its subjects get no stamp, but forged stamps are still removed. */
         (void)subject_set_add(s->stamped, pattern, SLICE_EMPTY);
     }
 }

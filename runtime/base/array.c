@@ -41,7 +41,7 @@ bool array_grow_out(struct codec_out *out, size_t needed)
     return ARRAY_RESERVE(out->ptr, out->cap, needed, FIRST_BYTES);
 }
 
-bool array_must_grow_out(struct codec_out *out, size_t needed)
+bool array_must_grow_output_buffer(struct codec_out *out, size_t needed)
 {
     ARRAY_MUST_RESERVE(out->ptr, out->cap, needed, FIRST_BYTES);
     return true;

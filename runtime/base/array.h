@@ -32,20 +32,20 @@ void *array_must_grow(void *items, size_t *cap, size_t needed, size_t item_size,
  * codec_out, whose owner frees `ptr`. Returns false on failure. */
 bool array_grow_out(struct codec_out *, size_t needed);
 /* Grows the buffer, and ends the process on failure (must.h). */
-bool array_must_grow_out(struct codec_out *, size_t needed);
+bool array_must_grow_output_buffer(struct codec_out *, size_t needed);
 
 /* An empty buffer for a subject, a header or metadata, which always grows. codec_out_ok is false for it only
  * after an encoder has refused its input, as the writers of headers and of JSON can. */
-#define MUST_OUT ((struct codec_out){.grow = array_must_grow_out})
+#define MUST_OUT ((struct codec_out){.grow = array_must_grow_output_buffer})
 struct codec_out array_must_join(const slice *parts, size_t count);
 /* A MUST_OUT that holds these slices, one after the other. */
 #define MUST_JOIN(...) array_must_join((const slice[]){__VA_ARGS__}, countof(((const slice[]){__VA_ARGS__})))
 
-static inline void array_free_out(const struct codec_out *out)
+static inline void array_free_output_buffer(const struct codec_out *out)
 {
     free(out->ptr);
 }
 /* The type of a local output buffer on the heap, which is freed at the end of its scope. */
-#define SCOPED_OUT [[gnu::cleanup(array_free_out)]] struct codec_out
+#define SCOPED_OUT [[gnu::cleanup(array_free_output_buffer)]] struct codec_out
 
 #endif

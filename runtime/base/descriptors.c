@@ -237,7 +237,7 @@ static ssize_t lasting_pread(struct disk_file *file, void *buf, size_t len, uint
     return n;
 }
 
-/* Unlike the other calls, this read fails for a file that has lost its name, which another may have now. */
+/* Unlike the other calls, this read fails for an unlinked file, whose path may now name another file. */
 static ssize_t lasting_pread_cached(struct disk_file *file, void *buf, size_t len, uint64_t at)
 {
     struct lasting_file *f = file_of(file);
@@ -321,7 +321,7 @@ static int lasting_sync(struct disk_file *file)
     if (rc < 0 || earlier < 0)
         d->shared.has_failed = true;
     end_call(f, false);
-    /* A caller repeats an fsync that has lacked a descriptor, and would then miss the earlier error. */
+    /* The caller retries after EMFILE or ENFILE, and would miss the earlier error, so report that first. */
     return rc == 0 || (earlier < 0 && (rc == -EMFILE || rc == -ENFILE)) ? earlier : rc;
 }
 
@@ -615,7 +615,7 @@ size_t descriptors_held(struct disk *disk)
     return held;
 }
 
-bool descriptors_are_plenty(struct disk *disk)
+bool descriptors_is_budget_under_half_used(struct disk *disk)
 {
     return budgeted_disk_of(disk) != NULL && descriptors_held(disk) < descriptors_budget(disk) / 2;
 }

@@ -92,7 +92,7 @@ void kept_attach(struct lasting_file *f, struct disk_file *opened)
     struct budgeted_disk *d = f->disk;
     struct disk_file *kept = NULL;
     pthread_mutex_lock(&d->lock);
-    /* A disposable file would not keep the descriptor again. */
+    /* A disposable file takes over no descriptor that awaits an fsync, because it would not keep it. */
     struct lasting_file *former = f->flags & DISK_DISPOSABLE ? NULL : next_alias(f, NULL);
     while (former != NULL && former->kept == NULL)
         former = next_alias(f, former);

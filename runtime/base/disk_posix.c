@@ -36,7 +36,7 @@ struct posix_file {
     struct disk_file base;
     int fd;
     bool locked;
-    enum { DSYNC_UNKNOWN, DSYNC_TRUSTED, DSYNC_DOUBTED } dsync; /* see trusts_dsync */
+    enum { DSYNC_UNKNOWN, DSYNC_TRUSTED, DSYNC_DOUBTED } dsync; /* see is_rwf_dsync_reliable */
 };
 
 static const struct disk_ops posix_ops;
@@ -222,7 +222,7 @@ static bool is_refusal(int error)
 
 /* Returns whether the file system is known to make a write with RWF_DSYNC durable. FUSE with direct I/O only
  * passes a flag to its daemon, which most daemons ignore, and other remote file systems may do the same. */
-static bool trusts_dsync(struct posix_file *f)
+static bool is_rwf_dsync_reliable(struct posix_file *f)
 {
     static const uint32_t known[] = {0xef53 /* ext4 */,     0x58465342 /* XFS */, 0x9123683e /* Btrfs */,
                                      0xf2f52010 /* F2FS */, 0x2fc12fc1 /* ZFS */, 0x01021994 /* tmpfs */};
@@ -241,7 +241,7 @@ static bool trusts_dsync(struct posix_file *f)
 static int posix_pwritev_synced(struct disk_file *f, const struct iovec *iov, int count, uint64_t at)
 {
     blocking_sync("pwritev_synced");
-    bool is_trusted = trusts_dsync(CONTAINER_OF(f, struct posix_file, base));
+    bool is_trusted = is_rwf_dsync_reliable(CONTAINER_OF(f, struct posix_file, base));
     size_t want = 0;
     for (int i = 0; i < count; i++)
         want += iov[i].iov_len;

@@ -13,7 +13,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-/* An fsync of a small file takes about as long as writing so many KiB. */
+/* An fsync of a small file takes about as long as writing this many KiB. */
 #define KIB_PER_FSYNC 128
 
 struct posix_file_system {
@@ -43,7 +43,7 @@ static uint64_t dirty_kib(void)
 
 /* Without a journal, ext4 writes its metadata after syncfs has flushed the device. The fsync flushes again.
  */
-static int sync_all(struct file_system *f, size_t fsyncs)
+static int sync_file_system_if_faster(struct file_system *f, size_t fsyncs)
 {
     blocking_sync("syncfs");
     if (dirty_kib() / KIB_PER_FSYNC > fsyncs)
@@ -75,7 +75,7 @@ static void close_file_system(struct file_system *f)
     free(f);
 }
 
-static bool kernel_reports_errors(void)
+static bool kernel_reports_syncfs_errors(void)
 {
     struct utsname system;
     char *end;
@@ -85,12 +85,12 @@ static bool kernel_reports_errors(void)
     return major > 5 || (major == 5 && *end == '.' && strtoul(end + 1, NULL, 10) >= 17);
 }
 
-static bool is_trusted(int fd)
+static bool has_reliable_syncfs(int fd)
 {
     enum : uint32_t { EXT4 = 0xef53, XFS = 0x58465342, BTRFS = 0x9123683e, TMPFS = 0x01021994 };
     struct statfs st;
     const uint32_t type = fstatfs(fd, &st) == 0 ? (uint32_t)st.f_type : 0;
-    return (type == EXT4 || type == XFS || type == BTRFS || type == TMPFS) && kernel_reports_errors();
+    return (type == EXT4 || type == XFS || type == BTRFS || type == TMPFS) && kernel_reports_syncfs_errors();
 }
 
 struct file_system *file_system_open_posix(struct disk *, const char *dir)
@@ -100,11 +100,12 @@ struct file_system *file_system_open_posix(struct disk *, const char *dir)
     const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return NULL;
-    if (!is_trusted(fd) || fstat(fd, &st) != 0) {
+    if (!has_reliable_syncfs(fd) || fstat(fd, &st) != 0) {
         close(fd);
         return NULL;
     }
     struct posix_file_system *f = must_malloc(sizeof *f);
-    *f = (struct posix_file_system){{sync_all, has_path, has_file, close_file_system}, fd, st.st_dev};
+    *f = (struct posix_file_system){
+        {sync_file_system_if_faster, has_path, has_file, close_file_system}, fd, st.st_dev};
     return &f->base;
 }

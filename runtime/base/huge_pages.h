@@ -1,7 +1,7 @@
 /* huge_pages.h: maps large buffers on huge pages, where the system has them.
  *
  * The first touch of small pages costs more than filling them, and a direct write from them has many
- * segments. The buffers are not the heap's, which they would leave full of holes. Any thread. */
+ * segments. The buffers bypass malloc, because they would fragment the heap. Any thread. */
 #ifndef BASE_HUGE_PAGES_H
 #define BASE_HUGE_PAGES_H
 

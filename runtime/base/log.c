@@ -155,7 +155,7 @@ static pthread_mutex_t subscribers_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct log_impl *subscribers;
 
 /* Returns true if the line has gone to standard error. The failing thread may hold the log's lock itself. */
-static bool write_last_line(struct log_impl *i, const char *text)
+static bool write_fatal_line(struct log_impl *i, const char *text)
 {
     struct timespec until;
     clock_gettime(CLOCK_REALTIME, &until);
@@ -168,7 +168,7 @@ static bool write_last_line(struct log_impl *i, const char *text)
                                   .json = i->json,
                                   .text = slice_str(text)};
     if (i->queue != NULL)
-        log_queue_last_line(i->queue, &line, FATAL_WAIT_MS);
+        log_queue_write_fatal_line(i->queue, &line, FATAL_WAIT_MS);
     else
         i->sink->write(i->sink, &line);
     bool to_stderr = i->to_stderr;
@@ -182,7 +182,7 @@ static bool report_failure(const char *text)
     blocking_set_policy(NULL);
     pthread_mutex_lock(&subscribers_lock);
     for (struct log_impl *i = subscribers; i != NULL; i = i->next_subscriber)
-        on_stderr |= write_last_line(i, text);
+        on_stderr |= write_fatal_line(i, text);
     pthread_mutex_unlock(&subscribers_lock);
     return on_stderr;
 }

@@ -53,7 +53,7 @@ struct log_format {
 struct log *log_new(struct env *env);
 /* Starts the writer thread, unless it runs already or the sink is a function. Returns false if it cannot. */
 bool log_start_writer(struct log *l);
-/* Makes this log get the line with which a failed allocation ends the process (must.h), until log_free. */
+/* Registers this log, until log_free, for the fatal message about a failed allocation (must.h). */
 void log_subscribe_to_failure(struct log *l);
 /* Writes what waits, joins the writer thread and closes the sink. No other thread may use the log any more.
  * NULL is fine. */

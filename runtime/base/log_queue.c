@@ -25,7 +25,7 @@ struct item {
 struct log_queue {
     pthread_t thread;
     struct log_sink *sink; /* Used only by the queue's thread. */
-    struct item *reserve;  /* A preallocated item for log_queue_last_line. */
+    struct item *reserve;  /* A preallocated item for log_queue_write_fatal_line. */
     pthread_mutex_t lock;  /* guards all below, and never covers I/O */
     pthread_cond_t queued, drained;
     struct item *first, *last; /* `first` stays in the list while it is being written */
@@ -176,7 +176,7 @@ void log_queue_flush(struct log_queue *q, int ms)
     pthread_mutex_unlock(&q->lock);
 }
 
-void log_queue_last_line(struct log_queue *q, const struct log_line *line, int ms)
+void log_queue_write_fatal_line(struct log_queue *q, const struct log_line *line, int ms)
 {
     q->reserve->kind = ITEM_LAST_LINE;
     q->reserve->line = *line;

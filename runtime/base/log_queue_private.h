@@ -30,7 +30,7 @@ void log_queue_reopen(struct log_queue *q, const struct log_line *now);
 /* Waits until everything that is queued has been written, for `ms` at most. */
 void log_queue_flush(struct log_queue *q, int ms);
 /* Queues the line without allocating, and waits like log_queue_flush. The text is not copied. */
-void log_queue_last_line(struct log_queue *q, const struct log_line *line, int ms);
+void log_queue_write_fatal_line(struct log_queue *q, const struct log_line *line, int ms);
 /* Returns the number of lines that were dropped or could not be written. */
 uint64_t log_queue_lost(struct log_queue *q);
 

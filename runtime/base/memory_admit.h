@@ -11,7 +11,7 @@
 
 /* Each value is the percentage of the ceiling from which that kind of work is refused. */
 enum memory_use {
-    /* One more API reply, while others are being built. All memory of the process counts. */
+    /* Another API reply, while other replies are being built. All memory of the process counts. */
     MEMORY_FOR_WORK = 85,
     /* Streams, consumers, waiting pulls, stored MQTT filters and message IDs. They get more than the messages
      * of memory streams, so that a new consumer can drain a full stream. Backlogs do not count, because they
@@ -21,12 +21,12 @@ enum memory_use {
     MEMORY_FOR_REPLY = 90,
     /* Connections and subscriptions. Backlogs do not count. */
     MEMORY_FOR_CLIENT = 93,
-    /* The growth of a backlog. All memory counts. It acts only if net/memory_watch.h reacts too late. */
+    /* The growth of a backlog. All memory counts. This is reached only if net/memory_watch.h is too late. */
     MEMORY_FOR_BACKLOG = 95,
 };
 
-/* Returns whether the process may take about `bytes` more. `promised` is what admitted work of the caller may
- * still take later. */
+/* Returns whether the process may allocate about `bytes` more. `promised` is the memory that the caller's
+ * work in progress may still allocate. */
 bool memory_admits(struct memory_budget *, enum memory_use, int64_t bytes, int64_t promised);
 
 /* Returns whether the server may take a connection beside `open` others. The first few are always allowed, so

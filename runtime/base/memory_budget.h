@@ -117,7 +117,7 @@ static inline int64_t memory_budget_window(const struct memory_budget *b, int64_
 }
 /* Returns the bytes that the queues of all streams share. Near the limit this is less than the backlog from
  * which publishes are refused, so that slowed publishers are never refused. */
-static inline int64_t memory_budget_queue_room(const struct memory_budget *b)
+static inline int64_t memory_budget_stream_queue_bytes(const struct memory_budget *b)
 {
     int p = atomic_load_explicit(&b->soft_pressure, memory_order_relaxed);
     return b->limit >> (p < MEMORY_SHORT ? 2 : p == MEMORY_SHORT ? 4 : 5);

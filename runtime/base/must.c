@@ -58,7 +58,7 @@ void must_set_reserve(void (*use)(bool on))
     atomic_store(&reserve, use);
 }
 
-[[gnu::cold]] static void open_reserve(size_t size)
+[[gnu::cold]] static void enable_memory_reserve(size_t size)
 {
     void (*use)(bool) = atomic_load(&reserve);
     if (use == NULL)
@@ -67,7 +67,7 @@ void must_set_reserve(void (*use)(bool on))
 }
 
 /* Ends the use of the memory reserve. Returns `block`, or ends the process if it is NULL. */
-[[gnu::cold]] static void *close_reserve(void *block, size_t size)
+[[gnu::cold]] static void *disable_memory_reserve_or_abort(void *block, size_t size)
 {
     if (block == NULL)
         must_fail(size);
@@ -76,13 +76,13 @@ void must_set_reserve(void (*use)(bool on))
 }
 
 /* Tries the allocation, and again with the reserve, and makes the calling function return the block. */
-#define RETURN_BLOCK(allocation, size)              \
-    do {                                            \
-        void *first = (allocation);                 \
-        if (first != NULL)                          \
-            return first;                           \
-        open_reserve(size);                         \
-        return close_reserve((allocation), (size)); \
+#define RETURN_BLOCK(allocation, size)                                \
+    do {                                                              \
+        void *first = (allocation);                                   \
+        if (first != NULL)                                            \
+            return first;                                             \
+        enable_memory_reserve(size);                                  \
+        return disable_memory_reserve_or_abort((allocation), (size)); \
     } while (0)
 
 void *must_malloc(size_t size)
@@ -103,12 +103,12 @@ void *must_realloc(void *block, size_t size)
     RETURN_BLOCK(realloc(block, size > 0 ? size : 1), size);
 }
 
-void *must_aligned(size_t alignment, size_t size)
+void *must_aligned_alloc(size_t alignment, size_t size)
 {
     RETURN_BLOCK(aligned_alloc(alignment, size), size);
 }
 
-char *must_text(const void *bytes, size_t len)
+char *must_copy_as_string(const void *bytes, size_t len)
 {
     char *text = must_malloc(len + 1);
     if (len > 0)
@@ -119,7 +119,7 @@ char *must_text(const void *bytes, size_t len)
 
 char *must_strdup(const char *text)
 {
-    return must_text(text, strlen(text));
+    return must_copy_as_string(text, strlen(text));
 }
 
 char *must_printf(const char *format, ...)

@@ -21,10 +21,10 @@ MUST_RETURN void *must_malloc(size_t size);
 MUST_RETURN void *must_calloc(size_t count, size_t size);
 MUST_RETURN void *must_realloc(void *block, size_t size);
 /* `size` must be a multiple of `alignment`. */
-MUST_RETURN void *must_aligned(size_t alignment, size_t size);
+MUST_RETURN void *must_aligned_alloc(size_t alignment, size_t size);
 MUST_RETURN char *must_strdup(const char *text);
 /* Copies `len` bytes, and adds a NUL. `bytes` may be NULL if `len` is 0. */
-MUST_RETURN char *must_text(const void *bytes, size_t len);
+MUST_RETURN char *must_copy_as_string(const void *bytes, size_t len);
 MUST_RETURN [[gnu::format(printf, 1, 2)]] char *must_printf(const char *format, ...);
 
 /* Ends the process, because `size` bytes could not be allocated. A size of 0 stands for an unknown one. */

@@ -7,7 +7,7 @@
  * each thread needs this much of such a limit. */
 #define LIMIT_PER_THREAD ((rlim_t)64 << 20)
 
-static size_t most_threads(void)
+static size_t max_threads_within_rlimits(void)
 {
     struct rlimit space = {RLIM_INFINITY, 0}, data = space;
     (void)getrlimit(RLIMIT_AS, &space); /* If getrlimit fails, no limit applies. */
@@ -19,7 +19,7 @@ static size_t most_threads(void)
 void parallel_run(void *(*fn)(void *ctx), void *ctx, size_t count)
 {
     pthread_t threads[PARALLEL_MAX];
-    const size_t most = count > 1 ? most_threads() : 0;
+    const size_t most = count > 1 ? max_threads_within_rlimits() : 0;
     size_t started = 0;
     while (started + 1 < count && started < most && pthread_create(&threads[started], NULL, fn, ctx) == 0)
         started++;

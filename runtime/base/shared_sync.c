@@ -1,4 +1,4 @@
-/* A ticket is one more than the number of shared syncs that have begun. */
+/* A ticket records when a write happened: it is the number that the next file system sync will have. */
 #include "base/shared_sync.h"
 
 #include "base/descriptors_private.h"
@@ -29,7 +29,7 @@ uint64_t shared_sync_ticket(struct disk *disk)
     return d != NULL ? d->shared.begun + 1 : 1;
 }
 
-/* The lock keeps a second sync from succeeding while the first has yet to record their common error. */
+/* Syncs run one at a time. Otherwise one could report success before another has recorded an error. */
 void shared_sync_run(struct disk *disk, size_t fsyncs)
 {
     struct budgeted_disk *d = budgeted_disk_of(disk);
@@ -53,7 +53,7 @@ void shared_sync_run(struct disk *disk, size_t fsyncs)
     pthread_mutex_unlock(&s->running);
 }
 
-bool shared_sync_has_passed(struct disk *disk, uint64_t ticket)
+bool shared_sync_has_succeeded_since(struct disk *disk, uint64_t ticket)
 {
     const struct budgeted_disk *d = budgeted_disk_of(disk);
     return d != NULL && ticket != 0 && ticket <= d->shared.passed && !d->shared.has_failed;
@@ -61,7 +61,7 @@ bool shared_sync_has_passed(struct disk *disk, uint64_t ticket)
 
 bool shared_sync_covers(struct disk *disk, uint64_t ticket, const char *path)
 {
-    if (!shared_sync_has_passed(disk, ticket))
+    if (!shared_sync_has_succeeded_since(disk, ticket))
         return false;
     struct file_system *f = budgeted_disk_of(disk)->shared.file_system;
     return f->has_path(f, path);

@@ -25,10 +25,10 @@ void shared_sync_set_directory(struct disk *, const char *dir);
 
 /* Returns the ticket of all writes so far. It is never 0. */
 uint64_t shared_sync_ticket(struct disk *);
-/* [a thread that may wait] Syncs the file system, if that is quicker than so many fsyncs. */
+/* [a thread that may wait] Syncs the file system, if that is quicker than `fsyncs` single fsyncs. */
 void shared_sync_run(struct disk *, size_t fsyncs);
 /* Returns true if a shared sync has begun after the ticket was taken, and has succeeded. */
-bool shared_sync_has_passed(struct disk *, uint64_t ticket);
+bool shared_sync_has_succeeded_since(struct disk *, uint64_t ticket);
 /* Returns true if a shared sync since the ticket covers the path, at the cost of a stat. */
 bool shared_sync_covers(struct disk *, uint64_t ticket, const char *path);
 

@@ -362,11 +362,11 @@ static void apply_settings(struct client *c, const struct client_settings *s)
 void client_settings_changed(struct client *c)
 {
     apply_settings(c, client_settings(c->host));
-    if (!client_denies_stored_messages(c))
+    if (!client_has_deny_list_for_stored_messages(c))
         return;
     receivers_announce_denials(client_delivery(c));
     if (c->subs.count > 0)
-        receivers_changed(client_delivery(c));
+        receivers_invalidate_survey_replies(client_delivery(c));
 }
 
 static void init(struct client *c, struct client_host *h)
@@ -391,7 +391,7 @@ static void init(struct client *c, struct client_host *h)
 struct client *client_new(void)
 {
     size_t size = (sizeof(struct client) + OUTBOX_ALIGN - 1) / OUTBOX_ALIGN * OUTBOX_ALIGN; /* a multiple */
-    struct client *c = must_aligned(OUTBOX_ALIGN, size);
+    struct client *c = must_aligned_alloc(OUTBOX_ALIGN, size);
     memset(c, 0, size);
     return c;
 }

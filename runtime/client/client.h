@@ -89,8 +89,8 @@ void client_reloaded(struct client *c);
 void client_check_oidc_token(struct client *c);
 /* Is its certificate (if it came with one) still pinned? */
 bool client_check_pin(struct client *c);
-/* Closes the client, and returns false, if a reload has removed the authority of its certificate. */
-bool client_check_authority(struct client *c);
+/* Closes the client and returns false if a reload has removed the CA that signed its certificate. */
+bool client_close_unless_ca_is_trusted(struct client *c);
 /* Close it if there are more clients than max_connections, which was lowered. false: there are not. */
 bool client_shed(struct client *c);
 /* Its number (they grow) when it is logged in to the account of that id; 0: it is not. */

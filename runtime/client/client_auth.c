@@ -144,7 +144,7 @@ static void on_callout_result(void *ctx, struct client_callout_result *r)
     c->auth = NULL;
     apply_callout_result(c, t, r);
     t->refusal = r->reason;
-    /* A silent auth callout counts as an overload for HTTP, because webhooks give up after a refusal. */
+    /* For HTTP, an auth callout without a reply counts as overload, as webhooks do not retry a refusal. */
     t->overloaded =
         r->overloaded || (c->kind == CLIENT_HTTP && r->verdict != LOGIN_OK && r->reason[0] == '\0');
     finish_attempt(c, t);
@@ -560,7 +560,7 @@ static void recheck(struct client *c)
 
 void client_reloaded(struct client *c)
 {
-    if (!c->conn.closing && !client_check_authority(c))
+    if (!c->conn.closing && !client_close_unless_ca_is_trusted(c))
         return;
     bool awaits_login = c->auth_required && !c->connected && !c->authenticated;
     if (awaits_login && client_auth_required(c, accounts_now(&c->host->accounts)))

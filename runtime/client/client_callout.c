@@ -431,7 +431,7 @@ static struct client_callouts *callouts_on(struct client_host *h, struct net_loo
 {
     struct client_loop *cl = l->user;
     if (cl->callouts == NULL) {
-        cl->callouts = must_aligned(alignof(struct client_callouts), sizeof *cl->callouts);
+        cl->callouts = must_aligned_alloc(alignof(struct client_callouts), sizeof *cl->callouts);
         memset(cl->callouts, 0, sizeof *cl->callouts);
         internal_sub_init(&cl->callouts->box, delivery_on(h->delivery, l), CALLOUTS_MAX, RESPONSE_QUEUE_BYTES,
                           on_internal_msg);
@@ -466,7 +466,7 @@ static struct callout *new_callout(const struct callout_guest *g, const struct c
                 LOG_SLICE(config->account));
         return NULL;
     }
-    const struct server_key *key = server_key(g->host, callout_algorithm(t, config)),
+    const struct server_key *key = server_key(g->host, callout_signing_algorithm(t, config)),
                             *xkey = config->xkey.len == 0 ? NULL
                                                           : server_xkey(g->host, nkey_alg_of(config->xkey));
     if (key == NULL || (xkey == NULL && config->xkey.len > 0)) {
@@ -481,7 +481,7 @@ static struct callout *new_callout(const struct callout_guest *g, const struct c
         return NULL;
     struct callout *q = must_calloc(1, sizeof *q);
     const slice claimed = slice_first(g->said->nkey.len > 0 ? g->said->nkey : g->said->user, NKEY_TEXT_MAX);
-    q->claimed = must_text(slice_ptr(claimed), claimed.len);
+    q->claimed = must_copy_as_string(slice_ptr(claimed), claimed.len);
     q->key = key;
     q->xkey = xkey;
     q->of = all;

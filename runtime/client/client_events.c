@@ -345,8 +345,8 @@ size_t client_bytes(struct net_conn *conn, slice all)
         struct codec_client_event ev;
         if (delivery_yields(d, &c->conn, in) || (client_checks_each_publish(c) && !admits_next(c, in)))
             break;
-        if (train_is_due(&tries) && in.len > 0) {
-            train_tried(&tries, client_publish_train(c, &in));
+        if (train_should_try_now(&tries) && in.len > 0) {
+            train_record_attempt(&tries, client_publish_train(c, &in));
             apply_backpressure(c, d);
             continue;
         }

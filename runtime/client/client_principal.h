@@ -44,9 +44,9 @@ bool client_may_publish(struct client *c, slice subject);
 /* Returns whether the client may use the subjects that the message names (delivery/targets.h). If not, it
  * reports a violation. */
 bool client_may_use_targets(struct client *c, const struct message *m);
-/* Returns whether client_may_use_targets must wait for a peer's verdict on the reply subject
- * (delivery/peer_streams.h). Requests that verdict, and reports nothing. Poll it until it is false. */
-bool client_awaits_peers(struct client *c, slice subject, slice reply);
+/* Returns whether client_may_use_targets must wait until a peer says if a stream stores the reply subject
+ * (delivery/peer_streams.h). It queries the peer, and reports no violation. Poll it until it is false. */
+bool client_must_wait_for_reply_subject_check(struct client *c, slice subject, slice reply);
 
 /* Like client_may_publish, but uses up no response: for a check ahead of the publish. */
 bool client_could_publish(struct client *c, slice subject);
@@ -70,10 +70,10 @@ bool client_may_receive(struct client *c, const struct delivery *d, struct accou
 
 /* [its loop, or any loop under the outbox lock] Returns whether a subscription to the pattern is too wide for
  * a message on the subject, which may be another user's inbox (permissions_inbox_may_be_foreign). */
-bool client_is_kept_from_inbox(const struct client *c, slice pattern, slice subject);
+bool client_is_pattern_too_wide_for_inbox(const struct client *c, slice pattern, slice subject);
 
 /* [its loop, or any loop under the outbox lock] Returns whether the deny list also covers stored messages. */
-static inline bool client_denies_stored_messages(const struct client *c)
+static inline bool client_has_deny_list_for_stored_messages(const struct client *c)
 {
     return c->principal.denies_reading &&
            targets_reads_are_checked(&client_settings(c->host)->hardening, &c->principal);
@@ -87,8 +87,8 @@ enum get_reply client_check_get_reply(struct client *c, const struct delivery *d
 /* [its loop, or any loop under the outbox lock] Returns whether the message is a consumer's delivery or the
  * reply to a get, and the deny list withholds the stored message. If so, counts it. Every receiver that acts
  * for the client and does not pass through client_delivery_ops must call it. */
-bool client_withholds_stored(struct client *c, const struct delivery *d, slice queue,
-                             const struct message *m);
+bool client_must_withhold_stored_message(struct client *c, const struct delivery *d, slice queue,
+                                         const struct message *m);
 
 /* [any loop] Implements delivery_ops.survey for NATS and MQTT clients. A denial counts as withheld. */
 void client_survey_receiver(struct delivery *d, const struct origin *from, struct account *a,
@@ -99,7 +99,7 @@ void client_survey_receiver(struct delivery *d, const struct origin *from, struc
 static inline bool client_may_subscribe_part(const struct client *c, slice subject, slice queue)
 {
     return permissions_subscribe_part(c->principal.perms, subject, queue) &&
-           !client_is_kept_from_inbox(c, subject, subject);
+           !client_is_pattern_too_wide_for_inbox(c, subject, subject);
 }
 
 /* Returns whether the client is unrestricted, or has an allow entry for this "$" subject that does not begin

@@ -137,7 +137,7 @@ struct client {
     /* The cookies of a WebSocket handshake, until CONNECT has used them, or NULL. */
     struct client_cookies *cookies;
     char *stamp; /* The value of the header that names the client's user (delivery/stamp.h), or NULL. */
-    const char *needs_secret; /* copied from the client's websocket_request, or NULL */
+    const char *needs_secret; /* copied from websocket_request.needs_secret; may be NULL */
     /* The list `expired` has subscriptions that the client's loop must remove. */
     _Atomic bool attention;
     bool verbose, pedantic, headers, no_responders;

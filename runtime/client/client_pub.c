@@ -263,9 +263,10 @@ static __attribute__((noinline, cold)) void trace_rule(struct client *c, slice s
     char text[PERMISSIONS_RULE_TEXT];
     struct msg_trace *t = client_delivery(c)->trace;
     if (t->start.explains && c->principal.perms != NULL)
-        msg_trace_rule(t, slice_str(is_allowed ? permissions_allowing_rule(c->principal.perms, subject, text)
-                                               : permissions_rule(c->principal.perms, true, subject,
-                                                                  SLICE_EMPTY, text)));
+        msg_trace_record_permission_rule(
+            t,
+            slice_str(is_allowed ? permissions_describe_publish_allow_rule(c->principal.perms, subject, text)
+                                 : permissions_rule(c->principal.perms, true, subject, SLICE_EMPTY, text)));
 }
 
 static __attribute__((noinline)) bool may_publish(struct client *c, slice subject)
@@ -337,7 +338,7 @@ bool client_may_use_targets(struct client *c, const struct message *m)
     return may_use_targets(c, m, NULL, NULL, 0);
 }
 
-bool client_awaits_peers(struct client *c, slice subject, slice reply)
+bool client_must_wait_for_reply_subject_check(struct client *c, slice subject, slice reply)
 {
     struct targets_check check = {.delivery = client_delivery(c),
                                   .principal = &c->principal,
@@ -352,8 +353,9 @@ bool client_awaits_peers(struct client *c, slice subject, slice reply)
 }
 
 /* Returns whether the reply subject is an ordinary one, which needs no full check of targets. */
-static inline bool has_plain_reply(const struct client *c, const struct share *share, slice subject,
-                                   const struct codec_client_pub *pub, slice payload)
+static inline bool can_skip_reply_subject_check(const struct client *c, const struct share *share,
+                                                slice subject, const struct codec_client_pub *pub,
+                                                slice payload)
 {
     const slice reply = pub->reply;
     return c->principal.perms == NULL
@@ -367,9 +369,9 @@ static inline bool may_be_api_request(const struct client *c, const struct share
     return subject.len > 0 && targets_may_be_api_request(client_delivery(c), &c->principal, share, subject);
 }
 
-/* Returns whether the reply subject is the inbox of a user who may receive nothing. Its library names one all
- * the same, so the message passes without it. */
-static bool has_unreadable_inbox(const struct client *c, slice reply)
+/* Returns whether the reply subject is an inbox although the user may not subscribe to anything. Client
+ * libraries set one anyway, so the message is published without its reply subject. */
+static bool is_reply_inbox_of_publish_only_user(const struct client *c, slice reply)
 {
     const struct permissions *p = c->principal.perms;
     const struct hardening *h = &client_settings(c->host)->hardening;
@@ -417,7 +419,7 @@ static __attribute__((noinline)) uint32_t give_screened(struct client *c, struct
 {
     const struct delivery_publisher p = {c->principal.perms, allows, c,
                                          client_settings(c->host)->hardening.ignore_targets,
-                                         client_denies_stored_messages(c)};
+                                         client_has_deny_list_for_stored_messages(c)};
     struct delivery *d = client_delivery(c);
     uint32_t takers;
     return d->host->screen(d, &c->origin, c->principal.account, m, &p, &takers)
@@ -502,7 +504,7 @@ publish_admitted(struct client *c, const struct share *share, const struct codec
 /* ---- a publish that waits for a peer's verdict (delivery/peer_streams.h) ---- */
 
 #define WAIT_POLL_NS (NS_PER_SECOND / 1000)
-/* The longest wait. A verdict takes two seconds at most, unless it is evicted or the subscribers change. */
+/* The longest wait for a peer's verdict. One takes two seconds, unless it is evicted or interest changes. */
 #define WAIT_MAX_NS (4 * NS_PER_SECOND)
 
 /* A publish that waits for a peer's verdict. Its connection is parked, which keeps the order of messages. */
@@ -575,7 +577,7 @@ static __attribute__((noinline)) bool publish_with_targets(struct client *c, con
     bool must_wait = false;
     struct targets_referral referral;
     targets_referral_init(&referral);
-    if (has_unreadable_inbox(c, pub.reply))
+    if (is_reply_inbox_of_publish_only_user(c, pub.reply))
         pub.reply = SLICE_EMPTY;
     if (pub.reply.len > 0 && is_forbidden_reply(c, pub.reply)) {
         refuse_reply(c, subject, pub.reply);
@@ -603,7 +605,7 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
     if (!admit(c, share, &subject))
         return;
     const bool has_targets =
-        (pub->reply.len > 0 && !has_plain_reply(c, share, subject, pub, payload)) ||
+        (pub->reply.len > 0 && !can_skip_reply_subject_check(c, share, subject, pub, payload)) ||
         (c->principal.perms != NULL &&
          ((pub->hdr_size > 0 && targets_are_in_headers(slice_first(payload, pub->hdr_size))) ||
           may_be_api_request(c, share, subject)));
@@ -648,7 +650,7 @@ static inline __attribute__((always_inline)) bool next_is_plain(const struct cli
     return codec_client_next(parser, in, ev) == CODEC_EVENT &&
            (ev->kind == CODEC_CLIENT_PUB || ev->kind == CODEC_CLIENT_HPUB) && pub->payload_complete &&
            client_pub_line_is_plain(c, pub) &&
-           (pub->reply.len == 0 || has_plain_reply(c, share, pub->subject, pub, pub->payload)) &&
+           (pub->reply.len == 0 || can_skip_reply_subject_check(c, share, pub->subject, pub, pub->payload)) &&
            (pub->hdr_size == 0 || has_plain_headers(c, pub));
 }
 
@@ -690,7 +692,7 @@ static size_t gather_train(struct client *c, slice in, struct codec_client_event
     const slice routed = mapping == MAPPING_FIXED ? *mapped : first;
     if (mapping == MAPPING_RANDOM || routed.len == 0 || !is_allowed_in_train(c, share, routed))
         return 0;
-    /* The reply subjects of a train are judged by the subject that the client has sent. */
+    /* A train's reply subjects are checked against the unmapped subject, which would hide JetStream here. */
     if (mapping == MAPPING_FIXED && c->principal.perms != NULL && targets_is_jetstream_subject(routed) &&
         !targets_is_jetstream_subject(first))
         return 0;

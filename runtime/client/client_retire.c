@@ -76,8 +76,8 @@ void client_forget_last_request(struct client *c)
     internal_sub_free(&r->box, NULL);
 }
 
-/* Subscribes to the reply subject of the client's last request. If that is invalid, the request passes
- * unwatched. */
+/* Subscribes to the reply subject of the client's last request. If that subject is invalid, the server does
+ * not wait for the reply. */
 static void watch_reply(struct client *c, slice reply)
 {
     struct net_loop *l = c->conn.loop;

@@ -49,7 +49,7 @@ void client_subs_exceeded(struct client *c)
 }
 
 /* Returns true for the usual form of one inbox, which some clients subscribe to for each request. */
-static inline bool is_usual_inbox(slice subject)
+static inline bool is_single_default_inbox(slice subject)
 {
     const size_t at = sizeof "_INBOX." - 1;
     return subject.len > at && slice_starts(subject, SLICE_LIT("_INBOX.")) && subject.ptr[at] != '*' &&
@@ -61,8 +61,8 @@ static bool is_admitted(const struct client *c, slice subject, slice queue)
 {
     return c->speech != NULL ? client_may_subscribe_part(c, subject, queue)
                              : permissions_subscribe(c->principal.perms, subject, queue) &&
-                                   (c->principal.perms == NULL || is_usual_inbox(subject) ||
-                                    !client_is_kept_from_inbox(c, subject, subject));
+                                   (c->principal.perms == NULL || is_single_default_inbox(subject) ||
+                                    !client_is_pattern_too_wide_for_inbox(c, subject, subject));
 }
 
 static void warn_if_wide(const struct client *c, const struct sub *sub)
@@ -112,7 +112,8 @@ static bool may_match_foreign_inbox(const struct permissions *p, slice subject)
 {
     return permissions_begins_with_wildcard(subject)
                ? permissions_inbox_may_be_foreign(p, SLICE_LIT("_INBOX"))
-               : permissions_inbox_may_be_foreign(p, subject) && !permissions_is_one_inbox(subject);
+               : permissions_inbox_may_be_foreign(p, subject) &&
+                     !permissions_is_single_inbox_pattern(subject);
 }
 
 /* Returns whether client_take.c must check each message of the subscription. */
@@ -121,8 +122,9 @@ static bool needs_filter(const struct principal *p, slice subject, slice queue)
     const bool may_be_inbox = slice_starts(subject, SLICE_LIT("_INBOX")) ||
                               slice_starts(subject, SLICE_LIT("*")) || slice_eq_str(subject, ">");
     return (may_be_inbox && p->checks_deliveries) ||
-           (p->perms != NULL && (permissions_needs_filter(p->perms, subject, queue) ||
-                                 (!is_usual_inbox(subject) && may_match_foreign_inbox(p->perms, subject))));
+           (p->perms != NULL &&
+            (permissions_needs_filter(p->perms, subject, queue) ||
+             (!is_single_default_inbox(subject) && may_match_foreign_inbox(p->perms, subject))));
 }
 
 /* 0, -EINVAL for a subject that is none, or -ENOMEM. */
@@ -149,8 +151,8 @@ static int add_sub(struct client *c, const struct codec_client_sub *ev, enum del
     }
     *out = sub;
     const bool follows = shadows_follow(&c->shadows, c->principal.account, sub, &c->conn.loop->reader);
-    if (ev->queue.len > 0 && client_denies_stored_messages(c))
-        receivers_changed(client_delivery(c));
+    if (ev->queue.len > 0 && client_has_deny_list_for_stored_messages(c))
+        receivers_invalidate_survey_replies(client_delivery(c));
     return follows ? 0 : -ENOMEM;
 }
 

@@ -61,14 +61,14 @@ static void note_stall(struct origin *from, const struct outbox *o)
         from->stall = wait;
 }
 
-static inline bool is_marked_delivery(const struct client *to, const struct message *m)
+static inline bool is_delivery_marked_for_grant_check(const struct client *to, const struct message *m)
 {
     return m->shown.len > 0 && to->principal.perms != NULL && grants_delivery_is_marked(m->reply);
 }
 
 static bool is_withdrawn_delivery(const struct client *to, const struct message *m)
 {
-    return (to->principal.checks_deliveries || is_marked_delivery(to, m)) &&
+    return (to->principal.checks_deliveries || is_delivery_marked_for_grant_check(to, m)) &&
            grants_withhold_delivery(to->principal.perms, m->subject, m->reply);
 }
 
@@ -76,7 +76,7 @@ static bool is_withdrawn_delivery(const struct client *to, const struct message 
 static void report_unenforced_denial(const struct client *c, const char *what, slice subject, slice key,
                                      const char *rule)
 {
-    /* The outbox lock guards the CONNECT, but not the JWT of the login. The label names a JWT's user. */
+    /* The outbox lock protects the CONNECT options, but not the login's JWT, whose user is in the label. */
     const struct codec_connect *said = client_said(c);
     const slice user = said == NULL ? SLICE_EMPTY : said->nkey.len > 0 ? said->nkey : said->user;
     char quoted[CLIENT_QUOTE_MAX], refusal[CLIENT_QUOTE_MAX + 2 * PERMISSIONS_RULE_TEXT];
@@ -87,9 +87,10 @@ static void report_unenforced_denial(const struct client *c, const char *what, s
                                                         c->label, refusal, key, rule});
 }
 
-bool client_is_kept_from_inbox(const struct client *c, slice pattern, slice subject)
+bool client_is_pattern_too_wide_for_inbox(const struct client *c, slice pattern, slice subject)
 {
-    if (!permissions_inbox_may_be_foreign(c->principal.perms, subject) || permissions_is_one_inbox(pattern))
+    if (!permissions_inbox_may_be_foreign(c->principal.perms, subject) ||
+        permissions_is_single_inbox_pattern(pattern))
         return false;
     if (targets_reads_are_checked(&client_settings(c->host)->hardening, &c->principal))
         return true;
@@ -104,10 +105,10 @@ bool client_may_receive(struct client *c, const struct delivery *d, struct accou
     bool is_wide = permissions_inbox_may_be_foreign(p, subject);
     size_t at = 0;
     for (const struct sub *sub; is_wide && (sub = sid_map_next(&c->subs, &at)) != NULL;)
-        is_wide =
-            !permissions_is_one_inbox(sub_subject(sub)) || !codec_subject_matches(sub_subject(sub), subject);
+        is_wide = !permissions_is_single_inbox_pattern(sub_subject(sub)) ||
+                  !codec_subject_matches(sub_subject(sub), subject);
     if (permissions_receive(p, subject, queue) &&
-        !(is_wide && client_is_kept_from_inbox(c, SLICE_LIT(">"), subject)))
+        !(is_wide && client_is_pattern_too_wide_for_inbox(c, SLICE_LIT(">"), subject)))
         return true;
     client_withhold(c, d, a, subject, queue);
     return false;
@@ -115,9 +116,9 @@ bool client_may_receive(struct client *c, const struct delivery *d, struct accou
 
 static bool denies_stored_subject(const struct client *to, slice shown, slice queue)
 {
-    return shown.len > 0 &&
-           (client_denies_stored_messages(to) ? permissions_hides_stored(to->principal.perms, shown, queue)
-                                              : !permissions_deliver(to->principal.perms, shown, queue));
+    return shown.len > 0 && (client_has_deny_list_for_stored_messages(to)
+                                 ? permissions_deny_stored_subject(to->principal.perms, shown, queue)
+                                 : !permissions_deliver(to->principal.perms, shown, queue));
 }
 
 /* Returns whether the client's permissions forbid this delivery. A consumer's delivery shows the stored
@@ -127,7 +128,7 @@ static bool is_denied_by_permissions(const struct client *to, const struct sub *
 {
     const struct permissions *p = to->principal.perms;
     return !permissions_receive(p, m->subject, sub_queue(sub)) ||
-           client_is_kept_from_inbox(to, sub_subject(sub), m->subject) ||
+           client_is_pattern_too_wide_for_inbox(to, sub_subject(sub), m->subject) ||
            denies_stored_subject(to, m->shown, sub_queue(sub)) ||
            permissions_hides_mqtt(p, m->subject, sub_queue(sub)) || is_withdrawn_delivery(to, m);
 }
@@ -173,10 +174,12 @@ static __attribute__((noinline)) bool withhold_if_denied(const struct delivery *
 
 /* A consumer's delivery to an inbox needs the check too, although the subscription itself allows nothing that
  * is denied. */
-static inline bool needs_check(const struct client *to, const struct sub *sub, const struct message *m)
+static inline bool needs_delivery_permission_check(const struct client *to, const struct sub *sub,
+                                                   const struct message *m)
 {
     return (sub->flags & CLIENT_SUB_FILTERED) ||
-           (m->shown.len > 0 && (client_denies_stored_messages(to) || is_marked_delivery(to, m)));
+           (m->shown.len > 0 &&
+            (client_has_deny_list_for_stored_messages(to) || is_delivery_marked_for_grant_check(to, m)));
 }
 
 /* An HTTP client reads its replies from a queue on its own loop, outside any delivery. */
@@ -192,23 +195,25 @@ enum get_reply client_check_get_reply(struct client *c, const struct delivery *d
     struct codec_out subject = codec_out_on(text, sizeof text);
     const struct permissions *p = c->principal.perms;
     const enum get_reply kind = get_reply_check(p, m, queue, &subject);
-    if (client_denies_stored_messages(c)) {
+    if (client_has_deny_list_for_stored_messages(c)) {
         if (kind != GET_REPLY_ALLOWED)
             client_withhold(c, d, account_of_message(c, d), codec_out_slice(&subject), queue);
         return kind;
     }
     const slice stored = m->shown.len > 0 ? m->shown : codec_out_slice(&subject);
-    if (kind != GET_REPLY_ALLOWED || (m->shown.len > 0 && permissions_hides_stored(p, m->shown, queue)))
+    if (kind != GET_REPLY_ALLOWED ||
+        (m->shown.len > 0 && permissions_deny_stored_subject(p, m->shown, queue)))
         report_unenforced_denial(c, "the stored message", stored, SLICE_EMPTY,
                                  permissions_rule(p, false, stored, queue, rule));
     return GET_REPLY_ALLOWED;
 }
 
-bool client_withholds_stored(struct client *c, const struct delivery *d, slice queue, const struct message *m)
+bool client_must_withhold_stored_message(struct client *c, const struct delivery *d, slice queue,
+                                         const struct message *m)
 {
     if (!c->principal.denies_reading)
         return false;
-    if (!client_denies_stored_messages(c) || !denies_stored_subject(c, m->shown, queue))
+    if (!client_has_deny_list_for_stored_messages(c) || !denies_stored_subject(c, m->shown, queue))
         return client_check_get_reply(c, d, queue, m) != GET_REPLY_ALLOWED;
     client_withhold(c, d, account_of_message(c, d), m->shown, queue);
     return true;
@@ -231,7 +236,7 @@ static __attribute__((noinline)) bool replace_denied_get(struct delivery *d, str
     return true;
 }
 
-/* Returns how many of the train's first messages are no denied reply to a get. */
+/* Returns the number of messages in the train before the first denied reply to a get. */
 static __attribute__((noinline)) size_t count_allowed(const struct client *to, const struct sub *sub,
                                                       struct message_train train)
 {
@@ -257,7 +262,7 @@ static inline enum delivery_verdict judge(const struct delivery *d, struct clien
     if (o->stalls && from->from == FROM_CLIENT && client_settings(to->host)->no_stall &&
         outbox_is_nearly_full(o))
         return DELIVERY_NO;
-    if (needs_check(to, sub, m) && withhold_if_denied(d, to, sub, m))
+    if (needs_delivery_permission_check(to, sub, m) && withhold_if_denied(d, to, sub, m))
         return DELIVERY_NO;
     return DELIVERY_YES;
 }
@@ -287,7 +292,8 @@ static enum delivery_verdict client_take(struct delivery *d, struct origin *from
     if (verdict == DELIVERY_NOT_NOW || (o->stalls && verdict == DELIVERY_YES))
         note_stall(from, o);
     if (verdict != DELIVERY_YES) {
-        d->denied_shown |= needs_check(to, sub, m) && denies_stored_subject(to, m->shown, sub_queue(sub));
+        d->denied_shown |= needs_delivery_permission_check(to, sub, m) &&
+                           denies_stored_subject(to, m->shown, sub_queue(sub));
         outbox_unlock(o);
         return verdict;
     }
@@ -356,7 +362,7 @@ static size_t take_train(struct delivery *d, struct origin *from, struct sub *su
 static void add_deny_entries(const struct client *to, const struct sub *sub, struct codec_out *entries)
 {
     const size_t before = entries->len;
-    permissions_put_denied(to->principal.perms, sub_queue(sub), entries);
+    permissions_write_subscribe_denies(to->principal.perms, sub_queue(sub), entries);
     const size_t added = entries->len - before;
     if (codec_out_ok(entries) && added <= before &&
         memcmp(entries->ptr + before - added, entries->ptr + before, added) == 0)
@@ -368,7 +374,7 @@ void client_survey_receiver(struct delivery *d, const struct origin *, struct ac
 {
     struct client *to = (struct client *)sub->target;
     outbox_lock(&to->conn.out);
-    const bool hides = client_denies_stored_messages(to),
+    const bool hides = client_has_deny_list_for_stored_messages(to),
                is_checked = hides || (sub->flags & CLIENT_SUB_FILTERED);
     if (to->conn.out.state == OUTBOX_OPEN && !sub_closed(sub) &&
         !(is_checked && is_denied_by_permissions(to, sub, &(struct message){.subject = subject}))) {
@@ -396,7 +402,7 @@ static const char *non_delivery_reason(const struct client *to, const struct ori
     const struct outbox *o = &to->conn.out;
     if ((const void *)to == from->self && from->no_echo)
         return "Not delivered because of no echo";
-    if (needs_check(to, sub, m) && is_denied_by_permissions(to, sub, m))
+    if (needs_delivery_permission_check(to, sub, m) && is_denied_by_permissions(to, sub, m))
         return "Not delivered because subscription denies this subject";
     if (sub_closed(sub))
         return sub->max > 0 && sub->delivered >= sub->max ? "Not delivered because auto-unsubscribe exceeded"

@@ -96,13 +96,13 @@ bool client_check_pin(struct client *c)
     return false;
 }
 
-bool client_check_authority(struct client *c)
+bool client_close_unless_ca_is_trusted(struct client *c)
 {
     const struct client_settings *s = settings_of(c);
     struct net_tls_context *tls = c->kind == CLIENT_PLAIN  ? s->tls
                                   : c->kind == CLIENT_MQTT ? s->mqtt.tls_context
                                                            : s->upgrade->tls;
-    if (net_tls_is_trusted(tls, c->conn.tls))
+    if (net_tls_peer_is_still_trusted(tls, c->conn.tls))
         return true;
     client_log(c, LOG_ERR, "Closing the connection: " NET_TLS_DISTRUSTED);
     client_close(c, CLOSE_TLS);
@@ -130,7 +130,7 @@ void client_secured(struct net_conn *conn, const char *error)
         client_close(c, CLOSE_TLS);
         return;
     }
-    if (!client_check_authority(c)) /* A reload may have come during the handshake. */
+    if (!client_close_unless_ca_is_trusted(c)) /* A reload may have come during the handshake. */
         return;
     if (client_tls_map(c))
         read_certificate(c);
@@ -301,7 +301,7 @@ void client_begin_upgraded(struct client *c)
         client_close(c, CLOSE_TLS);
         return;
     }
-    if (!client_check_authority(c))
+    if (!client_close_unless_ca_is_trusted(c))
         return;
     if (c->conn.tls != NULL && client_tls_map(c))
         read_certificate(c);

@@ -110,7 +110,7 @@ static bool requests_trace(const struct client *c, slice hdr, struct msg_trace_r
            msg_trace_parse_request(hdr, ask);
 }
 
-/* The user may not publish or subscribe to the destination, so only its own connection gets the trace. */
+/* The user has no permission for the trace's destination, so the trace goes only to its own connection. */
 static void trace_anonymously(struct client *c, const struct codec_client_pub *pub, slice payload,
                               struct body *body, const struct msg_trace_request *ask)
 {
@@ -118,7 +118,7 @@ static void trace_anonymously(struct client *c, const struct codec_client_pub *p
     SCOPED_OUT text = {.grow = array_grow_out};
     begin_trace(c, pub, slice_first(payload, pub->hdr_size), ask, true, &t);
     client_publish_now(c, pub, payload, body);
-    msg_trace_take(&t, client_delivery(c), &text);
+    msg_trace_end_into_buffer(&t, client_delivery(c), &text);
     if (text.len > 0 && codec_out_ok(&text))
         client_reply_directly(c, ask->dest, codec_out_slice(&text));
 }

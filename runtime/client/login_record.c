@@ -127,7 +127,7 @@ static struct credentials credentials_of(struct client_host *h, const struct use
 
 void login_record_add_secret(struct client_host *h, slice id, bool is_own)
 {
-    /* A volume ID has only 47 random bits, so the derivation of a secret makes each guess expensive. */
+    /* A volume ID has only 47 random bits, so many hash rounds make it expensive to guess the ID. */
     enum { ROUNDS = 4096 };
     uint8_t state[crypto_hash_sha256_BYTES];
     uint64_t secret = 0;
@@ -140,7 +140,7 @@ void login_record_add_secret(struct client_host *h, slice id, bool is_own)
     atomic_store(&h->login_secrets[at], secret);
 }
 
-/* What the digest of a password is keyed with. */
+/* The keys that a password's digest can use. */
 enum {
     /* The server's name, for a bcrypt hash. The salt is secret enough, but may differ between servers. */
     KEY_OF_NAME,
@@ -149,7 +149,7 @@ enum {
     KEYS = KEY_OF_OWN_VOLUME + LOGIN_SECRETS_MAX
 };
 
-static uint64_t secret_of_volume(struct client_host *h, unsigned key)
+static uint64_t digest_secret_for_key(struct client_host *h, unsigned key)
 {
     return key < KEY_OF_OWN_VOLUME ? 0 : atomic_load(&h->login_secrets[key - KEY_OF_OWN_VOLUME]);
 }
@@ -158,7 +158,7 @@ static uint64_t secret_of_volume(struct client_host *h, unsigned key)
 static bool digest_password(struct client_host *h, struct credentials c, unsigned key, struct record *r)
 {
     char secret[sizeof(uint64_t) * 2 + 1];
-    snprintf(secret, sizeof secret, "%016" PRIx64, secret_of_volume(h, key));
+    snprintf(secret, sizeof secret, "%016" PRIx64, digest_secret_for_key(h, key));
     const slice parts[] = {key == KEY_OF_NAME      ? client_settings(h)->info.server_name
                            : key == KEY_OF_PROCESS ? slice_make(h->seed, CODEC_NKEY_KEY)
                                                    : slice_str(secret),
@@ -172,7 +172,7 @@ static unsigned digest_key_for(struct client_host *h, slice password)
 {
     if (accounts_is_bcrypt(password))
         return KEY_OF_NAME;
-    return secret_of_volume(h, KEY_OF_OWN_VOLUME) != 0 ? KEY_OF_OWN_VOLUME : KEY_OF_PROCESS;
+    return digest_secret_for_key(h, KEY_OF_OWN_VOLUME) != 0 ? KEY_OF_OWN_VOLUME : KEY_OF_PROCESS;
 }
 
 /* Returns whether MQTT clients need credentials, or get a `no_auth_user` of the configuration. */
@@ -247,12 +247,12 @@ bool login_record_write(const struct client *c, bool is_leaf, struct codec_out *
     return codec_out_ok(out);
 }
 
-bool login_record_digests(const struct client *c, uint64_t *user, uint64_t *reader)
+bool login_record_digest_user_and_permissions(const struct client *c, uint64_t *user, uint64_t *reader)
 {
     const struct login *login = client_login_of(c);
     const struct codec_connect said = client_options_so_far(c);
     const slice rules = read_rules_of(c->principal.perms);
-    /* Beside a JWT or an nkey, the client chooses its user name freely. */
+    /* A client with a JWT or an nkey can claim any user name, so the key identifies it instead. */
     const slice name = login != NULL && !login->called_out ? login->user->subject
                        : said.nkey.len > 0                 ? said.nkey
                                                            : said.user;
@@ -334,7 +334,7 @@ static const char *check_one_password(struct login_record_check *c, struct crede
 {
     for (unsigned key = 0; r->key != 0 && key < KEYS; key++) {
         struct record now;
-        if (key >= KEY_OF_OWN_VOLUME && secret_of_volume(c->host, key) == 0)
+        if (key >= KEY_OF_OWN_VOLUME && digest_secret_for_key(c->host, key) == 0)
             continue;
         if (!digest_password(c->host, credentials, key, &now))
             return no_memory;
@@ -429,9 +429,9 @@ static bool read_record(slice text, uint8_t room[CLIENT_INFO_ROOM], struct recor
     return text.len == 0 || codec_json_read(&record_table, r, text, &options, &error);
 }
 
-/* Returns whether the check lacks only a password that an earlier release has stored in no checkable form.
- * The user must still exist, and check_login has found that it may publish. */
-static bool is_of_earlier_release(const struct login_record_check *c, const struct record *r)
+/* Returns whether only the password is unchecked, because an earlier release stored it in a form that cannot
+ * be checked. The user must still exist, and check_login has found that it may publish. */
+static bool has_uncheckable_legacy_password(const struct login_record_check *c, const struct record *r)
 {
     if (r->lasting || (r->key == 0 && c->record.len > 0) ||
         client_settings(c->host)->hardening.discard_unchecked_wills)
@@ -457,7 +457,7 @@ const char *login_record_refusal(struct login_record_check *c)
                          r.key != 0 ? "this server cannot check its password: give the user the same bcrypt "
                                       "hash on every server"
                                     : "this server cannot check its user");
-    return why != NULL && why != no_memory && is_of_earlier_release(c, &r) ? NULL : why;
+    return why != NULL && why != no_memory && has_uncheckable_legacy_password(c, &r) ? NULL : why;
 }
 
 bool login_record_awaits_account(struct client_host *h, slice record)

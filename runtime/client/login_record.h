@@ -20,7 +20,7 @@ bool login_record_write(const struct client *c, bool is_leaf, struct codec_out *
 
 /* Writes two digests: one of the client's verified identity, which is 0 for a client without a name, and one
  * of its subscribe lists. Returns false on allocation failure. */
-bool login_record_digests(const struct client *c, uint64_t *user, uint64_t *reader);
+bool login_record_digest_user_and_permissions(const struct client *c, uint64_t *user, uint64_t *reader);
 
 struct login_record_check {
     struct client_host *host;

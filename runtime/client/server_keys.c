@@ -5,7 +5,9 @@
 #include <string.h>
 #include <stdlib.h>
 
-enum { X25519_AT = NKEY_ALGS }; /* its index in client_host.keys; other keys use their algorithm */
+enum {
+    X25519_AT = NKEY_ALGS
+}; /* the X25519 key's index in client_host.keys; the others have their nkey_alg */
 
 static void free_key(struct server_key *k)
 {

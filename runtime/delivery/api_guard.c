@@ -8,7 +8,7 @@
 #include <midge/subject.h>
 
 enum {
-    STEPS_MAX = 256, /* the subjects that one search visits; a longer search counts as a hit */
+    STEPS_MAX = 256, /* the most subjects that one search visits; a longer search assumes a match */
     LOGGED_MAX = 200 /* bytes of a subject */
 };
 
@@ -43,7 +43,7 @@ struct arrival {
     struct search *search;
 };
 
-static bool subject_never_leads_to_goal(struct arrival *, const struct share *, slice subject);
+static bool search_subject_finds_no_match(struct arrival *, const struct share *, slice subject);
 
 static bool has_passed_export(const struct import_step *s, const struct service_import *im)
 {
@@ -53,7 +53,7 @@ static bool has_passed_export(const struct import_step *s, const struct service_
 }
 
 /* DELIVERY_DEPTH_MAX bounds the recursion. */
-static bool import_never_leads_to_goal(const struct arrival *at, const struct sub *sub, slice subject)
+static bool search_import_finds_no_match(const struct arrival *at, const struct sub *sub, slice subject)
 {
     struct delivery *d = at->delivery;
     const struct service_import *im = (const struct service_import *)sub->target;
@@ -63,11 +63,11 @@ static bool import_never_leads_to_goal(const struct arrival *at, const struct su
     const struct import_step step = {im, im->export, at->steps};
     const slice there = import_exporter_subject(im, subject, &d->levels[d->depth].subject);
     return there.len > 0 &&
-           subject_never_leads_to_goal(&(struct arrival){d, im->exporter->account, &step, at->search},
-                                       im->exporter, there);
+           search_subject_finds_no_match(&(struct arrival){d, im->exporter->account, &step, at->search},
+                                         im->exporter, there);
 }
 
-static bool mapping_never_leads_to_goal(void *arrival, slice subject)
+static bool search_mapped_subject_finds_no_match(void *arrival, slice subject)
 {
     const struct arrival *at = arrival;
     struct delivery *d = at->delivery;
@@ -81,17 +81,18 @@ static bool mapping_never_leads_to_goal(void *arrival, slice subject)
     d->depth++;
     const struct sublist_result *r = delivery_match(d, at->account, subject);
     for (uint32_t i = 0; stays && i < r->plain_count; i++)
-        stays = import_never_leads_to_goal(at, r->plain[i], subject);
+        stays = search_import_finds_no_match(at, r->plain[i], subject);
     d->depth--;
     return stays;
 }
 
-static bool subject_never_leads_to_goal(struct arrival *at, const struct share *share, slice subject)
+static bool search_subject_finds_no_match(struct arrival *at, const struct share *share, slice subject)
 {
     bool is_mapped = share != NULL && share->mappings != NULL &&
                      account_mappings_kind(share->mappings, subject) != MAPPING_KEEPS;
-    return is_mapped ? account_mappings_all(share->mappings, subject, mapping_never_leads_to_goal, at)
-                     : mapping_never_leads_to_goal(at, subject);
+    return is_mapped
+               ? account_mappings_all(share->mappings, subject, search_mapped_subject_finds_no_match, at)
+               : search_mapped_subject_finds_no_match(at, subject);
 }
 
 /* Returns true if the first byte shows that neither the API, a mapping nor an import takes the subject. */
@@ -100,10 +101,10 @@ static bool is_plainly_local(const struct share *share, slice subject)
     if (subject.len == 0 || subject.ptr[0] == '$' || subject.ptr[0] == '*' || subject.ptr[0] == '>' ||
         slice_starts(subject, SLICE_LIT("_GR_.")))
         return false;
-    return share == NULL || (share->mappings == NULL && !share_may_import(share, subject));
+    return share == NULL || (share->mappings == NULL && !share_may_match_service_import(share, subject));
 }
 
-bool api_guard_initial_is_safe(const struct account *a, uint8_t initial)
+bool api_guard_first_byte_rules_out_api(const struct account *a, uint8_t initial)
 {
     return initial != '_' && is_plainly_local(account_share(a), slice_make(&initial, 1));
 }
@@ -122,14 +123,15 @@ bool api_guard_follow(struct delivery *d, struct account *a, slice subject)
     /* The subject itself is checked too, because the server's own replies are not mapped. So a mapping away
      * from the API does not make it safe. */
     return api_guard_is_call(subject) ||
-           !subject_never_leads_to_goal(&(struct arrival){d, a, NULL, &search}, account_share(a), subject);
+           !search_subject_finds_no_match(&(struct arrival){d, a, NULL, &search}, account_share(a), subject);
 }
 
-bool api_guard_leads_to(struct delivery *d, struct account *a, slice subject,
-                        bool (*is_goal)(void *ctx, struct account *, slice subject), void *ctx)
+bool api_guard_subject_can_map_to_match(struct delivery *d, struct account *a, slice subject,
+                                        bool (*is_goal)(void *ctx, struct account *, slice subject),
+                                        void *ctx)
 {
     struct search search = {STEPS_MAX, is_goal, ctx};
-    return !mapping_never_leads_to_goal(&(struct arrival){d, a, NULL, &search}, subject);
+    return !search_mapped_subject_finds_no_match(&(struct arrival){d, a, NULL, &search}, subject);
 }
 
 /* ---- messages that are not requests ---- */

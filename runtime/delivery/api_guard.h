@@ -32,7 +32,7 @@ static inline bool api_guard_is_inbox(slice subject)
 }
 
 /* [online] Returns true if no subject with this first byte can reach the API. */
-bool api_guard_initial_is_safe(const struct account *, uint8_t initial);
+bool api_guard_first_byte_rules_out_api(const struct account *, uint8_t initial);
 bool api_guard_follow(struct delivery *, struct account *, slice subject);
 /* [online] Returns whether a publish on the subject, which may be empty, can reach the API: directly, or
  * through mappings and service imports. The match of the current message stays valid. */
@@ -44,8 +44,9 @@ static inline bool api_guard_reaches_api(struct delivery *d, struct account *a, 
 /* [online] Returns whether `is_goal` holds for a mapped subject, or for one that it becomes through service
  * imports and the exporters' mappings. Returns true if the search is too long. `is_goal` must not match or
  * publish. The match of the current message stays valid. */
-bool api_guard_leads_to(struct delivery *, struct account *, slice subject,
-                        bool (*is_goal)(void *ctx, struct account *, slice subject), void *ctx);
+bool api_guard_subject_can_map_to_match(struct delivery *, struct account *, slice subject,
+                                        bool (*is_goal)(void *ctx, struct account *, slice subject),
+                                        void *ctx);
 
 /* Returns whether the message is something other than a request: a reply, a delivery or a republished
  * message. */

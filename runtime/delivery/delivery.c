@@ -91,7 +91,7 @@ const struct sublist_result *delivery_match(struct delivery *d, struct account *
     return match(d, a, subject);
 }
 
-const struct sublist_result *delivery_match_inside(struct delivery *d, struct account *a, slice subject)
+const struct sublist_result *delivery_match_nested(struct delivery *d, struct account *a, slice subject)
 {
     static const struct sublist_result none;
     if (d->depth + 1 >= DELIVERY_DEPTH_MAX)
@@ -313,7 +313,8 @@ static struct sub *nearer_gateway(struct sub *a, struct sub *b)
 
 /* Returns the index of the member that is offered a message first. A replica of a stream on the client's
  * server saves a direct get two hops, and confirms all gets of a burst with one ReadIndex. */
-static uint32_t first_member(struct delivery *d, const struct origin *from, const struct sublist_group *g)
+static uint32_t choose_first_queue_member(struct delivery *d, const struct origin *from,
+                                          const struct sublist_group *g)
 {
     const bool is_get = from->from == FROM_CLIENT && slice_eq(g->queue, SLICE_LIT(INTERNAL_QUEUE));
     for (uint32_t i = 0; is_get && i < g->count; i++) {
@@ -335,7 +336,7 @@ static uint32_t deliver_to_group(struct delivery *d, struct origin *from, const 
     if (from->from == FROM_ROUTE)
         return group_from_route(d, from, g, m);
     struct sub *last_resort = NULL, *gateway = NULL, *denied = NULL;
-    uint32_t at = first_member(d, from, g);
+    uint32_t at = choose_first_queue_member(d, from, g);
     for (uint32_t tried = 0, n; tried < g->count; tried += n, at = sublist_queue_next(at + n - 1, g->count)) {
         struct sub *s = g->members[at];
         n = count_slots_of_member(g, at);
@@ -398,9 +399,9 @@ static inline bool asks_for_numbers(const struct sublist_group *g)
     return slice_eq(g->queue, SLICE_LIT(PEERS_NUMBERED));
 }
 
-/* Gives a sequence number to a message that enters the cluster here, if the handover of a stream needs one
- * (peers.h). A leaf cluster may always need numbers for the subjects that it maps or imports, because all its
- * servers get such a message at once. They join a reserved queue group for those subjects (leaf_choice.c). */
+/* Numbers a message that enters the cluster here, if a stream's leader handover needs that (peers.h). A leaf
+ * cluster can need numbers at any time for the subjects that it maps or imports, because all its servers get
+ * such a message. Those servers request numbers by joining a reserved queue group (leaf_choice.c). */
 static __attribute__((noinline)) void number_if_asked(struct delivery *d, const struct origin *from,
                                                       struct message *m)
 {

@@ -99,8 +99,8 @@ struct origin_client {
  * of them to serve the queue groups behind the import or mapping (leaf_choice.c). */
 enum hub_choice { HUB_CHOICE_NONE, HUB_CHOSE_THIS, HUB_CHOSE_OTHER };
 
-/* Whether MQTT sessions also get a message from their store (mqtt/delivery/copy.h). By default, that holds
- * for what another server sends with MQTT's header. */
+/* Whether MQTT sessions also get a stored copy of the message (mqtt/delivery/copy.h). By default they do if
+ * the message comes from another server and has MQTT's header. */
 enum mqtt_copy { MQTT_COPY_DEFAULT, MQTT_COPY_STORED, MQTT_COPY_NONE };
 
 /* The publisher of a message. It must be valid during the call, and the publisher may reuse it. */
@@ -173,7 +173,7 @@ struct delivery_peer {
 };
 
 /* Returns whether the subscriber lies beyond a leaf connection to the same cluster as this one. */
-static inline bool delivery_is_of_cluster(const struct sub *s, const struct delivery_peer *leaf)
+static inline bool delivery_is_sub_in_leaf_cluster(const struct sub *s, const struct delivery_peer *leaf)
 {
     if (!delivery_is_beyond_leaf(s))
         return false;
@@ -241,7 +241,7 @@ struct delivery_ops {
     void (*survey_mapped_reply)(struct delivery *d, const struct origin *from, struct account *a,
                                 slice subject, struct survey *);
     /* [the peer's loop] Leaf connections: returns whether the peer that has sent the current message also
-     * carries it in the exporter's account, under this subject. */
+     * sends a copy of it in the exporter's account, on this subject. */
     bool (*has_imported)(const struct origin *from, const struct account *exporter, slice subject);
     /* [any loop] Leaf connections: returns whether one JetStream extends across the connection. */
     bool (*shares_jetstream)(struct delivery *d, const struct delivery_peer *to);
@@ -252,7 +252,7 @@ struct delivery_service {
     enum delivery_verdict (*take)(struct delivery_service *s, struct delivery *d, struct origin *from,
                                   struct message *m);
     bool traces; /* it adds its own trace events and takes trace-only messages (msg_trace_part_new) */
-    /* Optional: returns whether it allows a train (train.h). `take_train`, or else `take`, gets all of it. */
+    /* Optional: returns whether the service accepts trains (train.h), through `take_train` or else `take`. */
     bool (*takes_trains)(struct delivery_service *s);
     void (*take_train)(struct delivery_service *s, struct delivery *d, struct origin *from,
                        struct message_train train);
@@ -294,7 +294,7 @@ struct delivery_host {
     struct reply_notes *peer_verdicts; /* see peer_streams.h */
     _Atomic uint64_t peer_verdict_count;
     struct receivers *receivers; /* see receivers.h */
-    atomic_bool has_denials;     /* see receivers_may_deny */
+    atomic_bool has_denials;     /* see receivers_may_have_deny_lists */
     atomic_uint link_kinds;      /* A bit for each delivery_kind of which this server has had a connection. */
     /* Replaces the operations of DELIVERY_CLIENT for traced messages (msg_trace.h). */
     const struct delivery_ops *traced_clients;
@@ -314,7 +314,7 @@ struct delivery_host {
     /* The catalog for the two hooks above, or NULL. In a cluster `catalog_is_current` is set first. */
     struct catalog *_Atomic catalog;
     const atomic_bool *catalog_is_current;
-    _Atomic uint64_t catalog_changes; /* grows after a stream has got new subjects */
+    _Atomic uint64_t catalog_changes; /* is incremented when a stream gets new subjects */
     /* [any loop] Returns whether the configuration allows the account a dead letter on this subject. */
     bool (*allows_dead_letter)(struct delivery_host *, slice account, slice subject);
     /* Writes the `"server": {...}` field of the server's own messages. May be NULL. */
@@ -327,7 +327,7 @@ struct delivery_host {
     _Atomic uint32_t findings[DELIVERY_FINDINGS];
 };
 
-/* The imports that the current message passes on this side of a leaf connection (leaf_imports.c). */
+/* The imports that this server has applied to the current message (fabric/leaf/leaf_imports.c). */
 enum { PASSED_IMPORTS_MAX = 8 };
 struct passed_imports {
     const struct service_import *services[PASSED_IMPORTS_MAX];
@@ -439,7 +439,7 @@ static inline enum delivery_verdict delivery_take(struct delivery *d, struct ori
 const struct sublist_result *delivery_match(struct delivery *d, struct account *a, slice subject);
 /* [loop, online] Like delivery_match, while the match of the current message is still in use. The result is
  * empty at DELIVERY_DEPTH_MAX. */
-const struct sublist_result *delivery_match_inside(struct delivery *d, struct account *a, slice subject);
+const struct sublist_result *delivery_match_nested(struct delivery *d, struct account *a, slice subject);
 
 /* [loop] Returns whether a message may go to another server although no subscription of that server matches.
  */

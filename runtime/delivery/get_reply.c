@@ -9,15 +9,17 @@
 #define SUBJECT   "\r\nNats-Subject:"
 #define WHY       "Permissions Violation: subscribe has a deny entry for the subject of the message"
 
-static bool is_denied(const struct permissions *p, slice stored, slice queue, struct codec_out *shown)
+static bool is_stored_subject_denied(const struct permissions *p, slice stored, slice queue,
+                                     struct codec_out *shown)
 {
-    if (stored.len > 0 && !permissions_hides_stored(p, stored, queue))
+    if (stored.len > 0 && !permissions_deny_stored_subject(p, stored, queue))
         return false;
     codec_out_put(shown, slice_first(stored, shown->cap));
     return true;
 }
 
-static bool is_denied_json(const struct permissions *p, slice text, slice queue, struct codec_out *shown)
+static bool is_json_stored_subject_denied(const struct permissions *p, slice text, slice queue,
+                                          struct codec_out *shown)
 {
     struct codec_json json;
     struct codec_json_token token;
@@ -26,7 +28,8 @@ static bool is_denied_json(const struct permissions *p, slice text, slice queue,
         return true;
     uint8_t *stored = malloc(3 * token.text.len);
     const bool denied =
-        stored == NULL || is_denied(p, slice_make(stored, codec_json_decode(&token, stored)), queue, shown);
+        stored == NULL ||
+        is_stored_subject_denied(p, slice_make(stored, codec_json_decode(&token, stored)), queue, shown);
     free(stored);
     return denied;
 }
@@ -57,7 +60,7 @@ enum get_reply get_reply_check(const struct permissions *p, const struct message
     if (m->shown.len > 0) /* A consumer's delivery has only its publisher's headers. */
         return GET_REPLY_ALLOWED;
     if (slice_starts(m->data, SLICE_LIT(STORED)) &&
-        is_denied_json(p, slice_from(m->data, sizeof STORED - 1), queue, subject))
+        is_json_stored_subject_denied(p, slice_from(m->data, sizeof STORED - 1), queue, subject))
         return GET_REPLY_DENIED_API;
     const slice hdr = headers_added_by_server(m->hdr);
     if (!codec_headers_get_unchecked(hdr, SLICE_LIT("Nats-Subject"), &stored) ||
@@ -65,7 +68,8 @@ enum get_reply get_reply_check(const struct permissions *p, const struct message
         return GET_REPLY_ALLOWED;
     /* A republished message has similar headers, but the stream's administrator has chosen its audience. */
     const bool is_in_batch = has_header(hdr, "Nats-Num-Pending");
-    if ((!is_in_batch && has_header(hdr, "Nats-Last-Sequence")) || !is_denied(p, stored, queue, subject))
+    if ((!is_in_batch && has_header(hdr, "Nats-Last-Sequence")) ||
+        !is_stored_subject_denied(p, stored, queue, subject))
         return GET_REPLY_ALLOWED;
     return is_in_batch ? GET_REPLY_DENIED_IN_BATCH : GET_REPLY_DENIED_DIRECT;
 }

@@ -77,8 +77,8 @@ static uint32_t cross_import_after_mapping(struct delivery *d, struct origin *fr
                                            const struct crossing *way, slice unmapped, struct message *m)
 {
     enum mqtt_copy copy = from->mqtt_copy;
-    if (way->import != NULL && mqtt_stored_topic(unmapped).len > 0 &&
-        mqtt_stored_topic(way->before).len > 0 &&
+    if (way->import != NULL && mqtt_topic_of_stored_subject(unmapped).len > 0 &&
+        mqtt_topic_of_stored_subject(way->before).len > 0 &&
         mqtt_hooks.delivery.is_followed(d, way->import->importer->account, way->to))
         return 0;
     const bool follows =
@@ -194,8 +194,8 @@ static enum delivery_verdict deliver_to_import(struct delivery *d, struct origin
     return DELIVERY_YES;
 }
 
-/* Adds the receivers beyond a service import to a survey (receivers.h). A request loses its stored subject,
- * so only deliveries to a response's subject can be withheld. */
+/* Adds the receivers beyond a service import to a survey (receivers.h). An imported request no longer shows
+ * its stored subject, so deny lists apply only to deliveries on a response subject. */
 static void survey_import(struct delivery *d, const struct origin *from, struct account *a,
                           const struct sub *sub, slice subject, struct survey *s)
 {

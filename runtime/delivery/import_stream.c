@@ -60,10 +60,11 @@ static enum mqtt_copy mqtt_copy_after_import(struct delivery *d, const struct or
 }
 
 /* Returns whether this is a stored MQTT message that the importer gets through its forwarding queue. */
-static bool is_forwarded(struct delivery *d, const struct account *importer, const struct stream_import *im,
-                         const struct message *m, slice local)
+static bool is_sent_through_forwarding_queue(struct delivery *d, const struct account *importer,
+                                             const struct stream_import *im, const struct message *m,
+                                             slice local)
 {
-    return mqtt_stored_topic(local).len > 0 && mqtt_stored_topic(m->subject).len > 0 &&
+    return mqtt_topic_of_stored_subject(local).len > 0 && mqtt_topic_of_stored_subject(m->subject).len > 0 &&
            mqtt_hooks.delivery.is_followed(d, im->exporter, importer);
 }
 
@@ -95,7 +96,7 @@ static enum delivery_verdict take_dead_letter(struct delivery *d, struct origin 
                                               const struct shadow *shadow, struct message there)
 {
     struct unchecked_letter room;
-    const enum delivery_verdict verdict = !targets_mark_letter_unverified(&there, &room) ? DELIVERY_NO
+    const enum delivery_verdict verdict = !targets_mark_dead_letter_unverified(&there, &room) ? DELIVERY_NO
                                           : d->trace == NULL
                                               ? delivery_take(d, from, shadow->original, &there)
                                               : take_traced(d, from, shadow, &there);
@@ -105,18 +106,19 @@ static enum delivery_verdict take_dead_letter(struct delivery *d, struct origin 
     return verdict;
 }
 
-static const struct share *exporter_share(const struct stream_import *im)
+static const struct share *sharing_config_of_exporter(const struct stream_import *im)
 {
     return im->exporter == NULL ? NULL : account_share(im->exporter);
 }
 
-/* Offers `there`, which is `m` as the importer gets it, to the subscription for which `shadow` stands. */
-static inline enum delivery_verdict offer_to_original(struct delivery *d, struct origin *from,
-                                                      const struct shadow *shadow, const struct message *m,
-                                                      struct message *there)
+/* Offers `there`, the importer's form of `m`, to the importer's subscription that `shadow` represents. */
+static inline enum delivery_verdict offer_to_importer_subscription(struct delivery *d, struct origin *from,
+                                                                   const struct shadow *shadow,
+                                                                   const struct message *m,
+                                                                   struct message *there)
 {
     if (delivery_kind(shadow->original) == DELIVERY_SERVICE) { /* The subscriber is a JetStream stream. */
-        if (is_forwarded(d, shadow->importer, shadow->import, m, there->subject))
+        if (is_sent_through_forwarding_queue(d, shadow->importer, shadow->import, m, there->subject))
             return DELIVERY_NO;
         if (is_dead_letter(there))
             return take_dead_letter(d, from, shadow, *there);
@@ -132,7 +134,7 @@ static inline enum delivery_verdict offer_to_original(struct delivery *d, struct
 }
 
 /* A receiver may have created a shared body for the copy, which later receivers of `m` reuse. */
-static void keep_body(struct message *m, const struct message *there)
+static void reuse_shared_body_of_copy(struct message *m, const struct message *there)
 {
     m->body = there->body;
     m->hdr = there->hdr;
@@ -155,13 +157,13 @@ static enum delivery_verdict deliver_to_shadow(struct delivery *d, struct origin
     if (stamp_is_on(share)) {
         struct stamped room;
         struct message *stamped =
-            stamp_on_import(share, &there, exporter_share(shadow->import), m->subject, &room);
-        verdict = stamped != NULL ? offer_to_original(d, from, shadow, m, stamped) : DELIVERY_NO;
+            stamp_on_import(share, &there, sharing_config_of_exporter(shadow->import), m->subject, &room);
+        verdict = stamped != NULL ? offer_to_importer_subscription(d, from, shadow, m, stamped) : DELIVERY_NO;
         stamp_release(&room);
     } else {
-        verdict = offer_to_original(d, from, shadow, m, &there);
+        verdict = offer_to_importer_subscription(d, from, shadow, m, &there);
     }
-    keep_body(m, &there);
+    reuse_shared_body_of_copy(m, &there);
     return verdict;
 }
 
@@ -204,7 +206,7 @@ static bool send_dead_letter_to_leaf(struct delivery *d, struct origin *from, co
                                      const struct message *m, struct message there)
 {
     struct unchecked_letter room;
-    const bool is_marked = targets_mark_letter_unverified(&there, &room);
+    const bool is_marked = targets_mark_dead_letter_unverified(&there, &room);
     const bool sent = is_marked && send_to_leaf(d, from, to, m, &there);
     if (is_marked) /* The body then belongs to the copy with the changed headers. */
         body_drop(there.body);
@@ -220,17 +222,19 @@ static bool forward_to_leaf(struct delivery *d, struct origin *from, struct acco
     struct message there = *m;
     struct stamped room;
     there.subject = local_subject(d, p->import, m->subject);
-    if (there.subject.len == 0 || is_forwarded(d, p->importer, p->import, m, there.subject))
+    if (there.subject.len == 0 ||
+        is_sent_through_forwarding_queue(d, p->importer, p->import, m, there.subject))
         return false;
     struct message *passed =
-        stamp_is_on(share) ? stamp_on_import(share, &there, exporter_share(p->import), m->subject, &room)
-                           : &there;
+        stamp_is_on(share)
+            ? stamp_on_import(share, &there, sharing_config_of_exporter(p->import), m->subject, &room)
+            : &there;
     const bool sent =
         passed != NULL && (is_dead_letter(passed) ? send_dead_letter_to_leaf(d, from, to, m, *passed)
                                                   : send_to_leaf(d, from, to, m, passed));
     if (stamp_is_on(share))
         stamp_release(&room);
-    keep_body(m, &there);
+    reuse_shared_body_of_copy(m, &there);
     return sent;
 }
 

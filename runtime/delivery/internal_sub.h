@@ -40,8 +40,8 @@ struct internal_sub {
     /* While the owner's loop is stalled (net/await.h), the queue leaves the messages of its queue groups to
      * the other members. The owner may change it at any time. */
     atomic_bool yields;
-    /* The other members of the queue group INTERNAL_QUEUE give the same replies, so this server's clients get
-     * this one unless it declines. The owner may change it at any time. */
+    /* If set, this server's clients prefer this subscriber to the other members of INTERNAL_QUEUE, which give
+     * the same replies. The owner may change the flag at any time. */
     atomic_bool serves_own_clients;
     struct internal_msg *held; /* the message that `read` deferred; it is offered first */
     struct shadows shadows;    /* The shadows of the subscriptions that follow imported streams. */

@@ -47,7 +47,7 @@ void msg_trace_refused(struct msg_trace *t, slice why)
     codec_out_put(&t->fault, why);
 }
 
-void msg_trace_rule(struct msg_trace *t, slice rule)
+void msg_trace_record_permission_rule(struct msg_trace *t, slice rule)
 {
     t->rule.len = 0;
     codec_out_put(&t->rule, rule);
@@ -200,9 +200,9 @@ static bool send_traced(struct delivery *d, struct origin *from, struct account 
 
 static const struct delivery_ops traced_peers = {.send = send_traced};
 
-/* Records the peer in an anonymous trace. It gets no message, because it would name its receivers. */
-static bool note_peer(struct delivery *d, struct origin *, struct account *, const struct delivery_frame *to,
-                      struct message *)
+/* Records the peer in an anonymous trace, but sends it nothing: its own trace would name the receivers. */
+static bool record_peer_in_anonymous_trace(struct delivery *d, struct origin *, struct account *,
+                                           const struct delivery_frame *to, struct message *)
 {
     struct codec_json_writer w = add_event(d->trace, d, "eg");
     codec_json_put_int(&w, "kind", connection_kind_number(to->peer->kind));
@@ -210,7 +210,7 @@ static bool note_peer(struct delivery *d, struct origin *, struct account *, con
     return true;
 }
 
-static const struct delivery_ops anonymous_peers = {.send = note_peer};
+static const struct delivery_ops anonymous_peers = {.send = record_peer_in_anonymous_trace};
 
 /* ---- one trace ---- */
 
@@ -275,7 +275,7 @@ static void put_trace(const struct msg_trace *t, struct delivery *d, slice event
 }
 
 /* On allocation failure `text` stays empty or fails, so that no partial trace is sent. */
-void msg_trace_take(struct msg_trace *t, struct delivery *d, struct codec_out *text)
+void msg_trace_end_into_buffer(struct msg_trace *t, struct delivery *d, struct codec_out *text)
 {
     SCOPED_OUT events = {.grow = array_grow_out};
     msg_trace_pause(d);
@@ -291,7 +291,7 @@ void msg_trace_take(struct msg_trace *t, struct delivery *d, struct codec_out *t
 void msg_trace_end(struct msg_trace *t, struct delivery *d)
 {
     SCOPED_OUT text = {.grow = array_grow_out};
-    msg_trace_take(t, d, &text);
+    msg_trace_end_into_buffer(t, d, &text);
     if (t->rest != NULL)
         msg_trace_rest_end(t->rest, d, &text);
     else if (text.len > 0 && codec_out_ok(&text))

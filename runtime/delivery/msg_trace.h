@@ -26,7 +26,8 @@ struct msg_trace_start {
     bool only;
     bool explains; /* see MSG_TRACE_EXPLAIN */
     /* An anonymous trace says what kinds of receivers there are, and names no connection, subscription,
-     * stream or other account. It is trace-only, stays on this server, and ends with msg_trace_take. */
+     * stream or other account. It is trace-only, stays on this server, and ends with
+     * msg_trace_end_into_buffer. */
     bool is_anonymous;
     enum encoding encoding;
 };
@@ -53,10 +54,10 @@ void msg_trace_begin(struct msg_trace *t, struct delivery *d, const struct msg_t
 void msg_trace_end(struct msg_trace *t, struct delivery *d);
 
 /* Like msg_trace_end for an anonymous trace, but appends the trace to `text` instead of publishing it. */
-void msg_trace_take(struct msg_trace *t, struct delivery *d, struct codec_out *text);
+void msg_trace_end_into_buffer(struct msg_trace *t, struct delivery *d, struct codec_out *text);
 
 /* Records the rule by which the publisher's permissions have judged the message. `rule` is copied. */
-void msg_trace_rule(struct msg_trace *t, slice rule);
+void msg_trace_record_permission_rule(struct msg_trace *t, slice rule);
 /* Records that the message was refused at ingress. `why` is copied. */
 void msg_trace_refused(struct msg_trace *t, slice why);
 /* Records that the subject was mapped to `subject`. */
@@ -79,7 +80,7 @@ struct msg_trace_part;
 struct msg_trace_part *msg_trace_part_new(struct msg_trace *t);
 /* Returns whether the message is trace-only and must have no other effect. */
 bool msg_trace_part_only(const struct msg_trace_part *p);
-bool msg_trace_part_explains(const struct msg_trace_part *p);
+bool msg_trace_part_is_detailed(const struct msg_trace_part *p);
 /* [any loop, online] Ends the part; call it exactly once. `event` is a JSON object with a type and time,
  * or empty for no event. */
 void msg_trace_part_end(struct msg_trace_part *p, struct delivery *d, slice event);

@@ -60,7 +60,7 @@ bool msg_trace_part_only(const struct msg_trace_part *p)
     return p->rest->only;
 }
 
-bool msg_trace_part_explains(const struct msg_trace_part *p)
+bool msg_trace_part_is_detailed(const struct msg_trace_part *p)
 {
     return p->rest->explains;
 }

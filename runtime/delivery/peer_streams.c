@@ -11,9 +11,11 @@
 #define VALID_NS  (2 * NS_PER_SECOND)
 #define REPEAT_NS (NS_PER_SECOND / 20)
 
-enum { QUESTION_MAX = 900 }; /* in bytes; a note (link.h) has room for such a query and its verb */
+enum {
+    QUESTION_MAX = 900
+}; /* the most bytes of a query, so that it fits into a note (link.h) with its verb */
 
-/* What this server knows about one question to one peer. The times are monotonic. */
+/* The state of one query to one peer. The times are monotonic. */
 struct question {
     enum peer_verdict verdict; /* PEER_PENDING until the first answer */
     bool is_open;
@@ -103,7 +105,8 @@ enum peer_verdict peer_streams_check(struct delivery *d, struct account *a, cons
 static bool can_forward_to_subscription(const struct delivery_peer *from, bool up, const struct sub *s)
 {
     const struct delivery_peer *to = (const struct delivery_peer *)s->target;
-    if (to == from || (to->spoke && !up) || (from->kind == DELIVERY_LEAF && delivery_is_of_cluster(s, from)))
+    if (to == from || (to->spoke && !up) ||
+        (from->kind == DELIVERY_LEAF && delivery_is_sub_in_leaf_cluster(s, from)))
         return false;
     return from->kind == DELIVERY_ROUTE ? to->kind == DELIVERY_LEAF
                                         : from->kind == DELIVERY_LEAF || to->kind != DELIVERY_GATEWAY;

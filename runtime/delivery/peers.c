@@ -40,7 +40,7 @@ static bool is_imported_response(const struct origin *from)
 
 /* Returns whether the message would pass between an isolated leaf node and another one, which only a service
  * import may do. A leaf node's message has an origin cluster on a route, and a tag on a gateway. */
-static bool breaks_isolation(const struct origin *from, const struct delivery_peer *to)
+static bool violates_leaf_isolation(const struct origin *from, const struct delivery_peer *to)
 {
     return (to->behind != NULL ? to->behind : to)->isolated && !from->imported &&
            (from->from >= FROM_LEAF || from->cluster.len > 0 || peers_via_tag(from).len > 0);
@@ -61,7 +61,7 @@ bool peers_may_forward(const struct origin *from, const struct delivery_peer *to
     if (to->kind == DELIVERY_GATEWAY)
         return from->imported || (from->answer ? !slice_starts(subject, SLICE_LIT("_R_."))
                                                : may_forward[from->from][TO_GATEWAY]);
-    if (returns_to_origin_cluster(from, to) || breaks_isolation(from, to))
+    if (returns_to_origin_cluster(from, to) || violates_leaf_isolation(from, to))
         return false;
     if (may_forward[from->from][to->spoke ? TO_SPOKE : TO_LEAF])
         return true;
@@ -85,13 +85,13 @@ bool peers_may_requeue(const struct origin *from, const struct delivery_peer *to
 
 /* ---- numbers ---- */
 
-slice peers_number_group(uint64_t number, char text[PEERS_NUMBER_TEXT])
+slice peers_format_message_number_as_group(uint64_t number, char text[PEERS_NUMBER_TEXT])
 {
     snprintf(text, PEERS_NUMBER_TEXT, PEERS_NUMBER "%016" PRIx64, number);
     return slice_str(text);
 }
 
-uint64_t peers_take_number(struct origin *from)
+uint64_t peers_take_message_number_from_groups(struct origin *from)
 {
     char text[PEERS_NUMBER_TEXT] = "";
     slice last = from->group_count > 0 ? from->groups[from->group_count - 1] : SLICE_EMPTY;

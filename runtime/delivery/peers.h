@@ -36,10 +36,10 @@ bool peers_may_forward(const struct origin *from, const struct delivery_peer *to
 
 enum { PEERS_NUMBER_TEXT = sizeof PEERS_NUMBER + 16 };
 /* Writes the pseudo queue group that holds a message's number, and returns it. */
-slice peers_number_group(uint64_t number, char text[PEERS_NUMBER_TEXT]);
+slice peers_format_message_number_as_group(uint64_t number, char text[PEERS_NUMBER_TEXT]);
 /* Removes the number from the end of a received frame's groups, and returns it. Returns 0 if there is none.
  */
-uint64_t peers_take_number(struct origin *from);
+uint64_t peers_take_message_number_from_groups(struct origin *from);
 
 /* A frame whose list of groups begins with this prefix has come from a leaf node and through a gateway
  * (fabric/link/frame.h). */
@@ -76,7 +76,7 @@ static inline bool mqtt_copy_exists(const struct origin *from, const struct mess
 }
 
 /* Returns whether a message between servers needs MQTT's hooks, whatever its subject is. */
-static inline bool mqtt_tracks_message(const struct origin *from, const struct message *m)
+static inline bool mqtt_message_needs_hooks(const struct origin *from, const struct message *m)
 {
     return mqtt_copy_is_announced(m->hdr) || from->capture != NULL;
 }
@@ -85,7 +85,7 @@ static inline bool mqtt_tracks_message(const struct origin *from, const struct m
 static inline bool peers_send(struct delivery *d, struct origin *from, struct account *a,
                               const struct delivery_frame *to, struct message *m)
 {
-    if (mqtt_tracks_message(from, m))
+    if (mqtt_message_needs_hooks(from, m))
         return mqtt_hooks.delivery.send(d, from, a, to, m);
     return d->ops[to->peer->kind]->send(d, from, a, to, m);
 }

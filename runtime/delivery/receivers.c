@@ -15,8 +15,9 @@
 #define REPEAT_NS  NS_PER_MS /* A query is repeated after this time, then at doubling intervals. */
 #define KEEP_NS    (2 * NS_PER_SECOND)
 #define OVERDUE_NS NS_PER_SECOND
-#define FORGET_NS  (NS_PER_SECOND / 5) /* the average time between two FORGET notes; five may come at once */
-#define NOTHING    SLICE_LIT(".")
+#define FORGET_NS  (NS_PER_SECOND / 5) /* the least average time between FORGETs; bursts of five are allowed \
+                                        */
+#define NOTHING SLICE_LIT(".")
 
 enum {
     HOPS_MAX = 16,      /* A query that travels in a circle ends after this many hops. */
@@ -25,13 +26,13 @@ enum {
     TABLE_BYTES = 4 << 20,
 };
 
-/* The bits of the digit FINDINGS in a SURVEYED note. */
+/* The bits of the FINDINGS field in a SURVEYED reply (receivers.h). */
 enum { TAKES = 1, DENIES = 2 };
 
 struct receivers {
     struct reply_notes *table; /* the queries and their replies; see enum record */
     _Atomic uint64_t count;
-    _Atomic uint64_t changes; /* The number of calls of receivers_changed. */
+    _Atomic uint64_t changes; /* The number of calls of receivers_invalidate_survey_replies. */
     /* Guards the fields below, the peers' was_answered, and the setting of has_denials. */
     pthread_mutex_t lock;
     struct delivery_peer *peers;
@@ -66,16 +67,17 @@ static void send_note(struct delivery *d, struct delivery_peer *to, slice text)
 void receivers_announce_denials(struct delivery *d)
 {
     struct receivers *r = d->host->receivers;
-    if (receivers_may_deny(d))
+    if (receivers_may_have_deny_lists(d))
         return;
     pthread_mutex_lock(&r->lock);
-    for (struct delivery_peer *p = receivers_may_deny(d) ? NULL : r->peers; p != NULL; p = p->next_joined)
+    for (struct delivery_peer *p = receivers_may_have_deny_lists(d) ? NULL : r->peers; p != NULL;
+         p = p->next_joined)
         send_note(d, p, SLICE_LIT("DENIES"));
     atomic_store(&d->host->has_denials, true);
     pthread_mutex_unlock(&r->lock);
 }
 
-void receivers_join(struct delivery *d, struct delivery_peer *p)
+void receivers_add_peer(struct delivery *d, struct delivery_peer *p)
 {
     struct receivers *r = d->host->receivers;
     assert(!p->has_joined);
@@ -88,12 +90,12 @@ void receivers_join(struct delivery *d, struct delivery_peer *p)
     if (r->peers != NULL)
         r->peers->joined_at = &p->next_joined;
     r->peers = p;
-    if (receivers_may_deny(d))
+    if (receivers_may_have_deny_lists(d))
         send_note(d, p, SLICE_LIT("DENIES"));
     pthread_mutex_unlock(&r->lock);
 }
 
-void receivers_leave(struct delivery_host *h, struct delivery_peer *p)
+void receivers_remove_peer(struct delivery_host *h, struct delivery_peer *p)
 {
     if (!p->has_joined)
         return;
@@ -113,7 +115,7 @@ void receivers_on_deny_notice(struct delivery *d, struct delivery_peer *p)
 }
 
 /* FORGET is rate-limited, so that a client that subscribes all the time cannot stall other consumers. */
-void receivers_changed(struct delivery *d)
+void receivers_invalidate_survey_replies(struct delivery *d)
 {
     struct receivers *r = d->host->receivers;
     const int64_t now = d->loop->now;
@@ -135,7 +137,7 @@ void receivers_on_invalidation(struct delivery *d, struct delivery_peer *p)
 {
     atomic_fetch_add(&p->forgets, 1);
     if (p->has_joined)
-        receivers_changed(d);
+        receivers_invalidate_survey_replies(d);
 }
 
 /* ---- questions ---- */
@@ -258,8 +260,8 @@ static slice format_query(const struct survey *s, const struct account *a, const
 enum reply { REPLY_KNOWN, REPLY_AWAITED, REPLY_OVERDUE };
 
 /* Looks up the peer's cached reply, and sends or renews the query if needed. */
-static enum reply find_answer(struct delivery *d, struct delivery_peer *p, slice words,
-                              struct answer_note *found)
+static enum reply get_or_request_survey_reply(struct delivery *d, struct delivery_peer *p, slice words,
+                                              struct answer_note *found)
 {
     if (words.len == 0) {
         *found = (struct answer_note){.findings = DENIES};
@@ -284,9 +286,10 @@ static bool covers(slice entries, slice stored)
     return false;
 }
 
-/* Lets a queue group's other members get messages while this peer is silent. A server that queries this one
- * must then do so for each message, so that this server records the choice for each subject. */
-static void skip_silent_peer(struct delivery *d, struct delivery_peer *p, slice words, struct survey *s)
+/* Records a denial for a silent peer, so that other members of its queue group get the messages. The deny
+ * entry ">" makes a querying server ask about each message, so that the denial is recorded per subject. */
+static void record_denial_for_silent_peer(struct delivery *d, struct delivery_peer *p, slice words,
+                                          struct survey *s)
 {
     const struct answer_note denial = {.findings = DENIES};
     if (s->stored.len == 0)
@@ -312,13 +315,14 @@ void receivers_survey_peer(struct delivery *d, struct account *a, struct deliver
     }
     if (s->hops >= HOPS_MAX)
         return;
-    enum reply reply = find_answer(d, p, format_query(s, a, p, subject, SLICE_EMPTY, text), &found);
-    /* A peer that has no receivers now may later get one with any deny entries. */
+    enum reply reply =
+        get_or_request_survey_reply(d, p, format_query(s, a, p, subject, SLICE_EMPTY, text), &found);
+    /* Query this subject if a deny entry covers it, or if the peer's first reply was not just TAKES. */
     if (reply == REPLY_KNOWN && s->stored.len > 0 &&
         (found.findings != TAKES || covers(slice_make(found.entries, found.len), s->stored)))
-        reply = find_answer(d, p, format_query(s, a, p, subject, s->stored, text), &found);
+        reply = get_or_request_survey_reply(d, p, format_query(s, a, p, subject, s->stored, text), &found);
     if (reply == REPLY_OVERDUE && s->is_in_group)
-        skip_silent_peer(d, p, format_query(s, a, p, subject, s->stored, text), s);
+        record_denial_for_silent_peer(d, p, format_query(s, a, p, subject, s->stored, text), s);
     if (reply != REPLY_KNOWN) {
         s->awaits_peer = true;
         s->awaits_member |= s->is_in_group && reply == REPLY_AWAITED;
@@ -432,7 +436,7 @@ bool receivers_include_older_server(struct delivery *d, struct account *a, slice
     return found;
 }
 
-bool receivers_have_older_member(struct delivery *d)
+bool receivers_has_peer_without_survey_support(struct delivery *d)
 {
     struct receivers *r = d->host->receivers;
     bool found = false;
@@ -461,8 +465,8 @@ static void survey_for_peer(struct delivery *d, const struct origin *from, struc
         receivers_survey(d, from, a, subject, s);
 }
 
-void receivers_on_query(struct delivery *d, struct delivery_peer *p, const struct origin *from,
-                        struct account *a, slice words)
+void receivers_on_survey_query(struct delivery *d, struct delivery_peer *p, const struct origin *from,
+                               struct account *a, slice words)
 {
     uint8_t entries[NOTE_MAX], text[NOTE_MAX];
     slice rest = words;
@@ -489,7 +493,7 @@ void receivers_on_query(struct delivery *d, struct delivery_peer *p, const struc
     put_word(&note, words);
     codec_out_put(&note, codec_out_ok(&s.entries) ? codec_out_slice(&s.entries) : SLICE_LIT(" >"));
     pthread_mutex_lock(&r->lock);
-    /* After a change the reply is dropped, or it could arrive after the FORGET note. */
+    /* Drop the reply if the receivers have changed, or the stale reply could arrive after FORGET. */
     if (atomic_load(&r->changes) == changes) {
         send_note(d, p, codec_out_slice(&note));
         r->has_answered = p->was_answered = true;
@@ -497,7 +501,7 @@ void receivers_on_query(struct delivery *d, struct delivery_peer *p, const struc
     pthread_mutex_unlock(&r->lock);
 }
 
-void receivers_on_answer(struct delivery *d, struct delivery_peer *p, slice words)
+void receivers_on_survey_reply(struct delivery *d, struct delivery_peer *p, slice words)
 {
     struct asking q;
     struct answer_note answer = {.at = d->loop->now, .forgets = atomic_load(&p->forgets)};

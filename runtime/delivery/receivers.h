@@ -62,7 +62,7 @@ struct receivers *receivers_new(struct env *);
 void receivers_free(struct receivers *);
 
 /* Returns whether any subscriber here or on a peer may have a deny list, so that a survey is needed. */
-static inline bool receivers_may_deny(const struct delivery *d)
+static inline bool receivers_may_have_deny_lists(const struct delivery *d)
 {
     return atomic_load_explicit(&d->host->has_denials, memory_order_acquire);
 }
@@ -85,7 +85,7 @@ bool receivers_would_withhold(struct delivery *, const struct origin *, const st
  * subscribers of the subject, and the second among routes and gateways. Call them only for a client with a
  * deny list, because only then has every other peer sent DENIES, or is about to. */
 bool receivers_include_older_server(struct delivery *, struct account *, slice subject);
-bool receivers_have_older_member(struct delivery *);
+bool receivers_has_peer_without_survey_support(struct delivery *);
 
 /* ---- connections and their notes ---- */
 
@@ -95,20 +95,20 @@ void receivers_announce_denials(struct delivery *);
 
 /* Reports that a client with a deny list has joined a queue group, or has got its deny list after it had
  * subscribed. The peers that have an answer get FORGET, up to five times a second. */
-void receivers_changed(struct delivery *);
+void receivers_invalidate_survey_replies(struct delivery *);
 
 /* [the connection's loop] Adds a connection to the peers that surveys query. Call it once other loops may
  * write to it, before it sends interest. It must leave before it is freed, joined or not. */
-void receivers_join(struct delivery *, struct delivery_peer *);
-void receivers_leave(struct delivery_host *, struct delivery_peer *);
+void receivers_add_peer(struct delivery *, struct delivery_peer *);
+void receivers_remove_peer(struct delivery_host *, struct delivery_peer *);
 
 /* [the connection's loop] These handle DENIES, FORGET, SURVEY and SURVEYED. `from` is the origin of
  * the peer's messages. `a` is the account of the question, or NULL if this server does not know it. */
 void receivers_on_deny_notice(struct delivery *, struct delivery_peer *);
 void receivers_on_invalidation(struct delivery *, struct delivery_peer *);
-void receivers_on_query(struct delivery *, struct delivery_peer *, const struct origin *from,
-                        struct account *a, slice words);
-void receivers_on_answer(struct delivery *, struct delivery_peer *, slice words);
+void receivers_on_survey_query(struct delivery *, struct delivery_peer *, const struct origin *from,
+                               struct account *a, slice words);
+void receivers_on_survey_reply(struct delivery *, struct delivery_peer *, slice words);
 /* Returns the ACCOUNT field of a SURVEY note. */
 slice receivers_account_of_query(slice words);
 

@@ -10,7 +10,7 @@ enum { PROBES = 16 };
 
 void rehearsal_log_violation(struct delivery_host *h, const struct rehearsal_finding *f)
 {
-    /* The start of the permissions is hashed too, so most changes of them get the user reported again. */
+    /* The hash includes the start of the permissions, so a user is usually logged again after they change. */
     const slice lists = permissions_json(f->permissions), user = slice_first(f->user, 128),
                 parts[] = {f->account->name, slice_first(lists, 256), f->user, f->key, slice_str(f->rule)};
     uint64_t hash = lists.len;

@@ -33,8 +33,8 @@ static bool matches_any_case(const struct subject_set *set, slice subject)
 
 bool stamp_applies_to_subject(const struct share *s, slice subject)
 {
-    if (mqtt_stored_topic(subject).len > 0)
-        subject = mqtt_stored_topic(subject);
+    if (mqtt_topic_of_stored_subject(subject).len > 0)
+        subject = mqtt_topic_of_stored_subject(subject);
     if (!stamp_is_on(s) || subject.len == 0 || is_inbox(subject) ||
         slice_starts(subject, SLICE_LIT("$SYS.")) || slice_starts(subject, SLICE_LIT("$MQTT.")) ||
         slice_starts(subject, SLICE_LIT("$NRG.")))
@@ -45,7 +45,7 @@ bool stamp_applies_to_subject(const struct share *s, slice subject)
 
 /* ---- messages ---- */
 
-static struct message *keep_message(struct message *m, struct stamped *room)
+static struct message *use_message_unchanged(struct message *m, struct stamped *room)
 {
     room->hdr = (struct codec_out){.grow = array_grow_out};
     room->message.body = NULL;
@@ -55,14 +55,14 @@ static struct message *keep_message(struct message *m, struct stamped *room)
 static struct message *copy_with_stamp(struct message *m, slice value, struct stamped *room)
 {
     slice lines = m->hdr;
-    keep_message(m, room);
+    use_message_unchanged(m, room);
     if (value.len == 0 && !stamp_is_in_headers(lines))
         return m;
     const slice status = stamp_take_line(&lines);
     codec_out_put(&room->hdr,
                   status.len == 0 || stamp_is_in_headers(status) ? SLICE_LIT("NATS/1.0") : status);
     codec_out_put(&room->hdr, SLICE_LIT("\r\n"));
-    stamp_put_lines(&room->hdr, lines, value);
+    stamp_copy_headers_replacing_stamp(&room->hdr, lines, value);
     codec_headers_end(&room->hdr);
     if (!codec_out_ok(&room->hdr))
         return NULL;
@@ -80,7 +80,7 @@ struct message *stamp_strip(struct message *m, struct stamped *room)
 
 struct message *stamp_strip_if_too_large(struct message *m, size_t limit, struct stamped *room)
 {
-    struct message *plain = message_size(m) > limit ? stamp_strip(m, room) : keep_message(m, room);
+    struct message *plain = message_size(m) > limit ? stamp_strip(m, room) : use_message_unchanged(m, room);
     if (plain == NULL || plain == m)
         return m;
     if (slice_eq_str(plain->hdr, "NATS/1.0\r\n\r\n")) {
@@ -111,16 +111,16 @@ struct message *stamp_leaf_message(const struct share *s, struct message *m, con
                            codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nats-Stream"), &stream);
     if (is_inbox(m->subject) && !is_stored)
         return stamp_strip(m, room);
-    return is_inbox(m->subject) ? keep_message(m, room) : stamp_client_message(s, m, value, room);
+    return is_inbox(m->subject) ? use_message_unchanged(m, room) : stamp_client_message(s, m, value, room);
 }
 
 struct message *stamp_on_import(const struct share *s, struct message *m, const struct share *from,
                                 slice before, struct stamped *room)
 {
     slice earlier;
-    /* An account with `stamp_publisher` removes clients' headers, so one for an inbox is a stream's. */
+    /* An exporter with `stamp_publisher` removes forged stamps, so a stamp to an inbox is from a stream. */
     if (is_inbox(m->subject))
-        return stamp_is_on(from) ? keep_message(m, room) : stamp_strip(m, room);
+        return stamp_is_on(from) ? use_message_unchanged(m, room) : stamp_strip(m, room);
     if (from == NULL || !has_stamped_subject(s, m))
         return stamp_strip(m, room);
     SCOPED_OUT value = {.grow = array_grow_out};
@@ -134,7 +134,7 @@ struct message *stamp_on_import(const struct share *s, struct message *m, const 
     codec_out_put(&value, SLICE_LIT("(account "));
     stamp_put_name(&value, from->name);
     codec_out_byte(&value, ')');
-    keep_message(m, room);
+    use_message_unchanged(m, room);
     struct message *result = codec_out_ok(&value) ? copy_with_stamp(m, codec_out_slice(&value), room) : NULL;
     return result;
 }

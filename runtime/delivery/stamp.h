@@ -1,7 +1,7 @@
 /* stamp.h: the header in which the server names the verified publisher (docs/http.md).
  *
- * An account with `stamp_publisher` takes the header from nobody. Every way into the account removes it, also
- * on other subjects, because streams can republish or schedule a message onto any subject. On the chosen
+ * An account with `stamp_publisher` trusts no incoming stamp. Every path into the account removes the header,
+ * also on other subjects, because streams can republish or schedule a message onto any subject. On the chosen
  * subjects the server then adds its own. Routes and gateways are trusted.
  *
  * The functions keep no state, and may run on any thread.

@@ -17,7 +17,7 @@ static slice skip_blanks(slice text)
 
 /* If the text begins with this name and a colon, sets *value to the rest. Libraries differ in what they
  * tolerate, so letter case and blanks do not count. */
-static bool begins_field(slice text, slice name, slice *value)
+static bool starts_with_header_name(slice text, slice name, slice *value)
 {
     text = skip_blanks(text);
     if (!bytes_equal_folded(slice_first(text, name.len), name))
@@ -29,16 +29,16 @@ static bool begins_field(slice text, slice name, slice *value)
 
 /* Returns whether the text begins the publisher's header, also as an Nmqtt-Property, which MQTT subscribers
  * get as a user property whose name is in base64. */
-static bool begins_stamp(slice text)
+static bool starts_with_stamp_header(slice text)
 {
     enum { NAME = sizeof STAMP_HEADER - 1, ENCODED = NAME / 3 * 4 };
     static_assert(NAME % 3 == 0);
     uint8_t name[ENCODED];
     size_t len = 0, wrong_at;
     slice value;
-    if (begins_field(text, SLICE_LIT(STAMP_HEADER), &value))
+    if (starts_with_header_name(text, SLICE_LIT(STAMP_HEADER), &value))
         return true;
-    return begins_field(text, SLICE_LIT("Nmqtt-Property"), &value) && value.len > ENCODED &&
+    return starts_with_header_name(text, SLICE_LIT("Nmqtt-Property"), &value) && value.len > ENCODED &&
            value.ptr[ENCODED] == ',' &&
            codec_base64_decode(slice_first(value, ENCODED), CODEC_BASE64_STD, name, &len, &wrong_at) &&
            bytes_equal_folded(slice_make(name, len), SLICE_LIT(STAMP_HEADER));
@@ -50,7 +50,7 @@ bool stamp_is_in_headers(slice hdr)
     for (size_t at = 0; at < hdr.len; at++) {
         if (hdr.ptr[at] != '\r' && hdr.ptr[at] != '\n' &&
             (at == 0 || hdr.ptr[at - 1] == '\r' || hdr.ptr[at - 1] == '\n') &&
-            begins_stamp(slice_from(hdr, at)))
+            starts_with_stamp_header(slice_from(hdr, at)))
             return true;
     }
     return false;
@@ -64,7 +64,7 @@ slice stamp_take_line(slice *rest)
     return line;
 }
 
-void stamp_put_lines(struct codec_out *out, slice lines, slice value)
+void stamp_copy_headers_replacing_stamp(struct codec_out *out, slice lines, slice value)
 {
     /* Only lines that end in CR LF are removed. The permission checks have read the block already, so text
      * that they took for a part of a value must not become a header. */
@@ -80,7 +80,7 @@ void stamp_put_lines(struct codec_out *out, slice lines, slice value)
 }
 
 /* Returns the length of the Unicode space at the start of the text, or 0. Some libraries trim these too. */
-static size_t wide_space_len(slice text)
+static size_t unicode_space_len(slice text)
 {
     static const char *const spaces[] = {"\xc2\x85",     "\xc2\xa0",     "\xe1\x9a\x80",
                                          "\xe2\x80\xa8", "\xe2\x80\xa9", "\xe2\x80\xaf",
@@ -100,7 +100,7 @@ void stamp_put_name(struct codec_out *out, slice name)
         const uint8_t c = name.ptr[i];
         char escaped[sizeof "%00"];
         if (i >= space_end)
-            space_end = i + wide_space_len(slice_from(name, i));
+            space_end = i + unicode_space_len(slice_from(name, i));
         if (i >= space_end && c >= ' ' && c != 0x7f && c != '%' && c != '(' &&
             (c != ' ' || (i > 0 && i + 1 < name.len))) {
             codec_out_byte(out, (char)c);

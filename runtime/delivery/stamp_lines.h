@@ -23,7 +23,7 @@ char *stamp_value_new(slice name, const char *remark);
 slice stamp_take_line(slice *rest);
 /* Appends the header lines up to the first empty one, leaving out the publisher's header. Then appends that
  * header with `value`, unless `value` is empty. */
-void stamp_put_lines(struct codec_out *out, slice lines, slice value);
+void stamp_copy_headers_replacing_stamp(struct codec_out *out, slice lines, slice value);
 
 /* Appends a user's name, escaped as in the header's value. */
 void stamp_put_name(struct codec_out *out, slice name);

@@ -1,6 +1,6 @@
 /* stray_inbox.h: keeps replies out of a stream on a subject such as "*.orders.>".
  *
- * The first token of that subject stands for an application's. A user could otherwise choose an inbox that
+ * The leading wildcard is meant for application subjects only. A user could otherwise choose an inbox that
  * the stream stores, and read there a reply that its deny list withholds. The function is pure.
  *
  * Tests: test_on_behalf */

@@ -33,8 +33,8 @@ bool targets_are_in_headers(slice hdr)
     return false;
 }
 
-/* Sets how strictly the message is checked. Users with grants or OIDC tokens are always checked, because only
- * midge has them and no existing program relies on less. */
+/* Sets how strictly the message is checked. Users with grants or OIDC tokens are always checked: only midge
+ * has such users, so no existing application relies on the looser rules. */
 static void set_check_levels(struct targets_check *c, const struct hardening *h)
 {
     const bool has_grants = permissions_have_grants(c->permissions),
@@ -53,8 +53,8 @@ static void set_check_levels(struct targets_check *c, const struct hardening *h)
 static bool may_show_subject(struct targets_check *c, const struct message *m)
 {
     const slice to = reply_prefix_strip(m->subject);
-    return m->shown.len == 0 || slice_starts(to, SLICE_LIT("_INBOX")) || targets_is_servers_inbox(to) ||
-           targets_may_publish(c, "stored subject", m->shown, false);
+    return m->shown.len == 0 || slice_starts(to, SLICE_LIT("_INBOX")) ||
+           targets_is_server_reply_subject(to) || targets_may_publish(c, "stored subject", m->shown, false);
 }
 
 static bool may_roll_up(struct targets_check *c, const struct message *m)
@@ -68,11 +68,11 @@ static bool may_roll_up(struct targets_check *c, const struct message *m)
     return targets_may_empty_buckets(c, "rollup of", key.len > 0 ? key : m->subject);
 }
 
-static bool passes_rules_of_grants(struct targets_check *c, const struct message *m)
+static bool passes_checks_for_users_with_grants(struct targets_check *c, const struct message *m)
 {
     return c->targets == TARGETS_UNCHECKED || !permissions_have_grants(c->permissions) ||
            (may_roll_up(c, m) && may_show_subject(c, m) &&
-            (!targets_is_pull(c, m->subject) || targets_may_consume_on(c, "reply", m->reply)));
+            (!targets_is_pull(c, m->subject) || targets_may_receive_deliveries_on(c, "reply", m->reply)));
 }
 
 /* A schedule with a source publishes the last message of that subject to its target. */
@@ -92,7 +92,7 @@ static bool may_schedule(struct targets_check *c, slice hdr)
             targets_may_publish(c, "schedule target", target, administers && c->targets == TARGETS_DEFAULT));
 }
 
-static bool allows_headers(struct targets_check *c, slice hdr)
+static bool are_header_targets_allowed(struct targets_check *c, slice hdr)
 {
     const slice topic = header_of(hdr, TARGETS_RESPONSE_TOPIC);
     if (api_guard_reaches_api(c->delivery, c->principal->account, topic))
@@ -102,7 +102,8 @@ static bool allows_headers(struct targets_check *c, slice hdr)
 
 static bool passes_all_checks(struct targets_check *c, const struct message *m)
 {
-    if ((targets_are_in_headers(m->hdr) && !allows_headers(c, m->hdr)) || !passes_rules_of_grants(c, m) ||
+    if ((targets_are_in_headers(m->hdr) && !are_header_targets_allowed(c, m->hdr)) ||
+        !passes_checks_for_users_with_grants(c, m) ||
         ((c->targets != TARGETS_UNCHECKED || c->reads != TARGETS_UNCHECKED) && !targets_allow_request(c, m)))
         return false;
     if (targets_reply_is_cached(c->delivery, c->principal, c->share, m->subject, m->reply) ||
@@ -112,7 +113,7 @@ static bool passes_all_checks(struct targets_check *c, const struct message *m)
     return c->drops_reply;
 }
 
-/* Reports what the default rules, which are turned off, would refuse in a message that has passed. */
+/* The message has passed with the default rules turned off. Logs what those rules would have refused. */
 static __attribute__((noinline)) void rehearse(const struct targets_check *real, const struct message *m,
                                                const struct hardening *defaults)
 {
@@ -190,10 +191,10 @@ bool targets_is_dead_letter(slice hdr)
 bool targets_is_published_dead_letter(const struct message *m)
 {
     return targets_is_dead_letter(m->hdr) && !slice_starts(m->subject, SLICE_LIT("_INBOX")) &&
-           !targets_is_servers_inbox(m->subject);
+           !targets_is_server_reply_subject(m->subject);
 }
 
-bool targets_mark_letter_unverified(struct message *m, struct unchecked_letter *room)
+bool targets_mark_dead_letter_unverified(struct message *m, struct unchecked_letter *room)
 {
     slice lines = m->hdr;
     (void)stamp_take_line(&lines); /* The first line is dropped, with any text after a bare LF in it. */

@@ -51,7 +51,7 @@ struct targets_referral {
     struct targets_reading reading;   /* what the check has parsed from the request */
 };
 
-/* Empties the referral without clearing its texts. */
+/* Resets the list of targets for a peer to check. For speed, it does not zero the text buffers. */
 static inline void targets_referral_init(struct targets_referral *r)
 {
     r->to = NULL;
@@ -73,7 +73,7 @@ struct targets_check {
     struct targets_referral *referral;
     bool can_wait;  /* The caller can repeat the check later (`must_wait`). */
     int64_t waited; /* the nanoseconds since its first check of this message */
-    /* In the final check of a message, forwarding a received reply subject uses it up. */
+    /* This is the message's final check, which uses up the permission to forward a received reply subject. */
     bool is_last;
     slice user;        /* This and `label` name the publisher in the log. */
     const char *label; /* NULL: nothing is reported. */
@@ -95,7 +95,7 @@ struct targets_check {
     bool is_not_found;  /* The request is refused because its stream does not exist, which is no violation. */
     bool is_answerable; /* The refused message is a request to the API (targets_put_api_error). */
     const char *reply_type; /* the type of the request's JSON reply; NULL if its errors are statuses */
-    slice key;              /* the part of `refusal` that tells log lines apart */
+    slice key;              /* the part of `refusal` by which repeated log lines are recognized */
     char refusal[TARGETS_REFUSAL_MAX]; /* the target and the rule */
     size_t target_len;                 /* the bytes of `refusal` that name the target */
 };
@@ -113,7 +113,7 @@ void targets_publish_api_error(const struct targets_check *c, slice reply);
 
 /* Returns whether a leaf node's message passes with the targets that its frame refers to this server. If not,
  * c->refusal says why. The leaf node's user need not have permissions. */
-bool targets_allow_referred(struct targets_check *c, const struct origin *, const struct message *);
+bool targets_allow_delegated_by_peer(struct targets_check *c, const struct origin *, const struct message *);
 
 /* Returns whether the user's reads are checked at any level. */
 static inline bool targets_reads_are_checked(const struct hardening *h, const struct principal *p)
@@ -127,17 +127,17 @@ static inline bool targets_reads_are_checked(const struct hardening *h, const st
  * or `text`. None of them is reserved, mapped or imported. */
 enum { REPLY_MEMO_MAX = 114 };
 struct reply_memo {
-    uint64_t stamp; /* the targets_generation at which the entry was checked */
+    uint64_t stamp; /* the targets_reply_cache_generation at which the entry was checked */
     uint8_t len;
     char wildcard;     /* '>', '*' or 0 */
     bool is_own_inbox; /* JetStream may reply to these subjects without a further check. */
-    /* The kinds of connection (delivery_host.link_kinds) beyond which each subject must still be checked. */
+    /* The kinds of connection (delivery_host.link_kinds) whose peers must still be queried for a subject. */
     uint16_t unknown_links;
     uint8_t text[REPLY_MEMO_MAX];
 };
 
 /* Returns a number that grows when the account's imports or mappings, or any stream's subjects, change. */
-static inline uint64_t targets_generation(const struct delivery *d, const struct share *share)
+static inline uint64_t targets_reply_cache_generation(const struct delivery *d, const struct share *share)
 {
     return share->generation + atomic_load_explicit(&d->host->catalog_changes, memory_order_relaxed);
 }
@@ -151,7 +151,8 @@ static inline bool targets_is_jetstream_subject(slice subject)
 static inline bool targets_reply_cache_has(const struct delivery *d, const struct reply_memo *k,
                                            const struct share *share, slice reply)
 {
-    if (k == NULL || share == NULL || reply.len < k->len || k->stamp != targets_generation(d, share) ||
+    if (k == NULL || share == NULL || reply.len < k->len ||
+        k->stamp != targets_reply_cache_generation(d, share) ||
         !bytes_equal(slice_make(reply.ptr, k->len), slice_make(k->text, k->len)))
         return false;
     const size_t rest = reply.len - k->len;
@@ -180,22 +181,22 @@ static inline bool targets_reply_is_cached(const struct delivery *d, const struc
                !targets_has_leaf_nodes(p->account)))));
 }
 
-bool targets_find_call(struct delivery *, const struct principal *, slice subject);
+bool targets_leads_to_api_request(struct delivery *, const struct principal *, slice subject);
 /* Returns whether the message may be a request that delivery_host.judge_request must see. `subject` is
  * mapped, and not empty. The match of the current message stays valid. */
 static inline bool targets_may_be_api_request(struct delivery *d, const struct principal *p,
                                               const struct share *share, slice subject)
 {
-    return (targets_is_jetstream_subject(subject) || share == NULL || share_may_import(share, subject) ||
-            targets_has_leaf_nodes(p->account)) &&
-           targets_find_call(d, p, subject);
+    return (targets_is_jetstream_subject(subject) || share == NULL ||
+            share_may_match_service_import(share, subject) || targets_has_leaf_nodes(p->account)) &&
+           targets_leads_to_api_request(d, p, subject);
 }
 
 /* Returns whether a service import takes the subject to any account but the system account. `share` may be
  * NULL. */
 bool targets_go_to_other_account(const struct share *share, slice subject);
 
-/* Returns whether the payload would make an ack a pull. */
+/* Returns whether an ack with this payload also requests the next message (+NXT). */
 static inline bool targets_ack_is_pull(slice data)
 {
     return slice_starts(data, SLICE_LIT("+NXT"));
@@ -204,7 +205,7 @@ static inline bool targets_ack_is_pull(slice data)
 /* Returns whether the headers may name a subject that the server acts on, or claim a dead letter. */
 bool targets_are_in_headers(slice hdr);
 /* Returns whether the subject is one of those on which servers take replies and acks. */
-bool targets_is_servers_inbox(slice subject);
+bool targets_is_server_reply_subject(slice subject);
 
 /* ---- for delivery_host.judge_request ---- */
 
@@ -236,7 +237,7 @@ struct targets_call {
 __attribute__((format(printf, 4, 5))) bool targets_refuse(struct targets_check *c, const char *what,
                                                           slice subject, const char *rule, ...);
 /* Returns whether the user may publish to all of PREFIX + `call`, for one of the request's prefixes. */
-bool targets_may_call(const struct targets_check *, const struct targets_call *, slice call);
+bool targets_may_call_api(const struct targets_check *, const struct targets_call *, slice call);
 /* Returns whether the user may create and update streams of every name, or for a restore may restore them. */
 bool targets_user_is_stream_admin(const struct targets_check *, const struct targets_call *);
 
@@ -249,12 +250,13 @@ bool targets_may_forward(struct targets_check *, const char *what, slice pattern
 bool targets_may_deliver(struct targets_check *, const char *what, slice pattern, slice queue,
                          bool administers);
 /* With grants, a consumer may deliver only to the user's inboxes. */
-bool targets_may_consume_on(struct targets_check *, const char *what, slice subject);
+bool targets_may_receive_deliveries_on(struct targets_check *, const char *what, slice subject);
 /* Returns whether the server may read the pattern for the user. With `renames`, subjects change. */
 bool targets_may_read(struct targets_check *, const char *what, slice pattern, bool renames,
                       bool administers);
-/* Returns whether the subscribe deny list hides no subject of the pattern (permissions_find_stored_deny), and
- * the user could receive no message on them that bypasses that list. */
+/* Returns whether the subscribe deny list hides no subject of the pattern
+ * (permissions_find_deny_for_stored_subjects), and the user could receive no message on them that bypasses
+ * that list. */
 bool targets_deny_list_allows(struct targets_check *, const char *what, slice pattern, bool renames);
 /* Returns whether only subscribers get what JetStream sends to the subject, and no stream, mapping or import.
  */
@@ -281,7 +283,7 @@ struct unchecked_letter {
     struct codec_out hdr;
     struct message_sizes sizes;
 };
-bool targets_mark_letter_unverified(struct message *m, struct unchecked_letter *room);
+bool targets_mark_dead_letter_unverified(struct message *m, struct unchecked_letter *room);
 /* Returns whether the headers claim to be those of a dead letter. */
 bool targets_is_dead_letter(slice hdr);
 

@@ -38,7 +38,7 @@ static const struct call_row *find_request_row(slice text, bool with_gets)
     return NULL;
 }
 
-/* Returns the subject from the first API request name on, or an empty slice. It searches for their E. */
+/* Returns the subject from the first API request name on, or an empty slice. It scans for the letter E. */
 static slice find_request_name(slice subject, bool with_gets)
 {
     if (subject.len == 0 || memchr(subject.ptr, 'E', subject.len) == NULL)
@@ -93,18 +93,18 @@ static bool find_api_request(struct delivery *d, struct account *a, slice subjec
         f->call = call;
         return true;
     }
-    f->is_imported = share != NULL && share_may_import(share, subject) &&
-                     api_guard_leads_to(d, a, subject, is_checked_api_request, f);
+    f->is_imported = share != NULL && share_may_match_service_import(share, subject) &&
+                     api_guard_subject_can_map_to_match(d, a, subject, is_checked_api_request, f);
     if (f->is_imported)
         return true;
-    if (targets_is_jetstream_subject(subject) && (call.len > 0 || targets_is_servers_inbox(subject)))
+    if (targets_is_jetstream_subject(subject) && (call.len > 0 || targets_is_server_reply_subject(subject)))
         return false;
     f->call = find_request_name(subject, f->with_gets);
     f->is_uncertain = true;
     return f->call.len > 0 && goes_to_leaf(d, a, subject);
 }
 
-bool targets_find_call(struct delivery *d, const struct principal *p, slice subject)
+bool targets_leads_to_api_request(struct delivery *d, const struct principal *p, slice subject)
 {
     return find_api_request(d, p->account, subject, &(struct found){.with_gets = p->denies_reading});
 }
@@ -147,7 +147,7 @@ static bool judge(struct targets_check *c, const struct message *m, const struct
     if (row == NULL)
         return targets_refuse(c, "request", m->subject, "its way to the JetStream API is too long");
     const slice prefix = prefix_of(m->subject, f->call);
-    /* Grants name the local API, and hold in the domain that the user reaches (grants.h). */
+    /* Grants are written with the local API prefix, but apply in any domain that the user reaches. */
     struct targets_call call = {.kind = row->kind,
                                 .prefixes = {prefix, prefix_of(c->leaf_subject, f->call),
                                              permissions_have_grants(c->permissions) ? API : SLICE_EMPTY},
@@ -161,7 +161,7 @@ static bool judge(struct targets_check *c, const struct message *m, const struct
 }
 
 /* The ack subject does not tell the prefix of the consumer's API, so the request counts as a local one. */
-static bool check_next_ack(struct targets_check *c, const struct message *m, slice ack)
+static bool authorize_ack_next_as_pull(struct targets_check *c, const struct message *m, slice ack)
 {
     enum { SHORT_ACK_TOKENS = 9 }; /* The long form has a domain and an account before the names. */
     struct targets_call call = {.kind = TARGETS_CALL_NEXT, .prefixes = {API}, .is_local = true};
@@ -179,15 +179,16 @@ bool targets_allow_request(struct targets_check *c, const struct message *m)
     const slice subject = reply_prefix_strip(m->subject);
     const bool allowed =
         m->reply.len > 0 && targets_ack_is_pull(m->data) && slice_starts(subject, SLICE_LIT("$JS.ACK."))
-            ? check_next_ack(c, m, subject)
+            ? authorize_ack_next_as_pull(c, m, subject)
             : !find_api_request(c->delivery, c->principal->account, m->subject, &f) || judge(c, m, &f);
     c->is_answerable = !allowed && m->reply.len > 0;
     return allowed;
 }
 
 /* Returns whether `holds` is true of PREFIX + `call`, for one of the request's prefixes. */
-static bool holds_under_any_prefix(const struct targets_check *c, const struct targets_call *request,
-                                   slice call, bool (*holds)(const struct permissions *, slice pattern))
+static bool is_permitted_under_any_api_prefix(const struct targets_check *c,
+                                              const struct targets_call *request, slice call,
+                                              bool (*holds)(const struct permissions *, slice pattern))
 {
     bool allowed = false;
     for (size_t i = 0; !allowed && i < countof(request->prefixes); i++) {
@@ -198,23 +199,26 @@ static bool holds_under_any_prefix(const struct targets_check *c, const struct t
     return allowed;
 }
 
-bool targets_may_call(const struct targets_check *c, const struct targets_call *request, slice call)
+bool targets_may_call_api(const struct targets_check *c, const struct targets_call *request, slice call)
 {
-    return holds_under_any_prefix(c, request, call, permissions_publish_all);
+    return is_permitted_under_any_api_prefix(c, request, call, permissions_publish_all);
 }
 
 /* A deny entry that protects some streams leaves the user an administrator of the others. */
-static bool is_allowed_for_any_name(const struct permissions *p, slice pattern)
+static bool is_allowed_for_any_stream_name(const struct permissions *p, slice pattern)
 {
     return permissions_publish_allow_covers(p, pattern) && permissions_publish_some(p, pattern);
 }
 
 bool targets_user_is_stream_admin(const struct targets_check *c, const struct targets_call *call)
 {
-    return (holds_under_any_prefix(c, call, SLICE_LIT(".STREAM.CREATE.*"), is_allowed_for_any_name) &&
-            holds_under_any_prefix(c, call, SLICE_LIT(".STREAM.UPDATE.*"), is_allowed_for_any_name)) ||
+    return (is_permitted_under_any_api_prefix(c, call, SLICE_LIT(".STREAM.CREATE.*"),
+                                              is_allowed_for_any_stream_name) &&
+            is_permitted_under_any_api_prefix(c, call, SLICE_LIT(".STREAM.UPDATE.*"),
+                                              is_allowed_for_any_stream_name)) ||
            (call->kind == TARGETS_CALL_RESTORE &&
-            holds_under_any_prefix(c, call, SLICE_LIT(".STREAM.RESTORE.*"), is_allowed_for_any_name));
+            is_permitted_under_any_api_prefix(c, call, SLICE_LIT(".STREAM.RESTORE.*"),
+                                              is_allowed_for_any_stream_name));
 }
 
 static bool is_pull(void *, struct account *, slice subject)
@@ -228,7 +232,7 @@ bool targets_is_pull(const struct targets_check *c, slice subject)
     struct account *a = c->principal->account;
     subject = reply_prefix_strip(subject);
     return slice_starts(subject, SLICE_LIT("$JS.ACK.")) ||
-           api_guard_leads_to(c->delivery, a, subject, is_pull, NULL) ||
+           api_guard_subject_can_map_to_match(c->delivery, a, subject, is_pull, NULL) ||
            (memmem(subject.ptr, subject.len, NEXT, sizeof NEXT - 1) != NULL &&
             goes_to_leaf(c->delivery, a, subject));
 }

@@ -23,7 +23,7 @@ bool targets_refuse(struct targets_check *c, const char *what, slice subject, co
     c->target_len = (size_t)snprintf(c->refusal, sizeof c->refusal, "%s \"%.*s\"", what,
                                      LOG_SLICE(slice_first(subject, PERMISSIONS_RULE_TEXT)));
     memcpy(c->refusal + c->target_len, ": ", 2);
-    /* The key of a reply subject is its first token, because the rest differs for each request. */
+    /* Log lines about a reply subject are grouped by its first token, as the rest differs per request. */
     const char *dot = strstr(what, "reply") != NULL ? memchr(c->refusal, '.', c->target_len) : NULL;
     c->key = slice_make(c->refusal, dot != NULL ? (size_t)(dot - c->refusal) : c->target_len);
     va_start(args, rule);
@@ -98,7 +98,7 @@ bool targets_may_forward(struct targets_check *c, const char *what, slice patter
 
 /* ---- replies and deliveries ---- */
 
-bool targets_is_servers_inbox(slice subject)
+bool targets_is_server_reply_subject(slice subject)
 {
     static const char *const prefixes[] = {"$JS.ACK.", "_R_.",       "$JSC.R.",    "$JS.S.",        "$JS.M.",
                                            "$JS.FC.",  "$MQTT.JSA.", "$MQTT.sub.", "$MQTT.deliver."};
@@ -122,17 +122,17 @@ static bool is_own_inbox(const struct targets_check *c, slice pattern)
     const bool is_inbox = slice_starts(pattern, SLICE_LIT("_INBOX")) ||
                           (permissions_name_reply(c->permissions, pattern) && !overlaps_api(pattern));
     return (is_inbox && may_subscribe(c, pattern, SLICE_EMPTY)) ||
-           (c->leaf_subject.len > 0 && targets_is_servers_inbox(pattern));
+           (c->leaf_subject.len > 0 && targets_is_server_reply_subject(pattern));
 }
 
 /* Returns whether the subscriber lies in the cluster that has referred the target, and so checked it. */
-static bool is_in_referring_cluster(const struct targets_check *c, const struct sub *s)
+static bool was_checked_by_subscribers_cluster(const struct targets_check *c, const struct sub *s)
 {
-    return c->sender != NULL && delivery_is_of_cluster(s, c->sender);
+    return c->sender != NULL && delivery_is_sub_in_leaf_cluster(s, c->sender);
 }
 
-/* Like delivery_host.captures, the checks ignore the subscribers that would take any inbox. */
-static bool takes_any_inbox(slice pattern, slice subject)
+/* Returns whether the pattern is so wide that it matches every inbox. The checks ignore such subscribers. */
+static bool pattern_matches_every_inbox(slice pattern, slice subject)
 {
     return slice_eq_str(pattern, ">") || (subject.ptr[0] == '_' && permissions_begins_with_wildcard(pattern));
 }
@@ -148,7 +148,7 @@ static enum peer_verdict query_peers_for_streams(const struct targets_check *c, 
     const struct sublist_result *r = delivery_match(d, c->principal->account, subject);
     for (uint32_t i = 0; verdict != PEER_STREAM && i < r->plain_count; i++) {
         const struct sub *s = r->plain[i];
-        if (takes_any_inbox(sub_subject(s), subject) || is_in_referring_cluster(c, s))
+        if (pattern_matches_every_inbox(sub_subject(s), subject) || was_checked_by_subscribers_cluster(c, s))
             continue;
         enum peer_verdict one = delivery_kind(s) == DELIVERY_SERVICE ? PEER_UNKNOWN : PEER_CLIENTS;
         if (delivery_kind(s) >= DELIVERY_ROUTE) {
@@ -176,7 +176,8 @@ static bool may_reach_unknown_stream(const struct targets_check *c, slice subjec
     for (uint32_t i = 0; i < r->plain_count; i++) {
         const struct sub *s = r->plain[i];
         const enum delivery_kind kind = delivery_kind(s);
-        if (takes_any_inbox(sub_subject(s), subject) || is_in_referring_cluster(c, s) ||
+        if (pattern_matches_every_inbox(sub_subject(s), subject) ||
+            was_checked_by_subscribers_cluster(c, s) ||
             !(delivery_is_beyond_leaf(s) || kind == DELIVERY_SERVICE ||
               (kind == DELIVERY_ROUTE && !knows_cluster)))
             continue;
@@ -188,13 +189,13 @@ static bool may_reach_unknown_stream(const struct targets_check *c, slice subjec
     return found;
 }
 
-static bool are_local_clients_or_beyond_peer(const struct targets_check *c, struct sub *const *subs,
-                                             uint32_t count, const struct delivery_peer *peer)
+static bool are_all_subs_local_or_via_peer(const struct targets_check *c, struct sub *const *subs,
+                                           uint32_t count, const struct delivery_peer *peer)
 {
     bool are = true;
     for (uint32_t i = 0; are && i < count; i++)
         are = delivery_kind(subs[i]) <= DELIVERY_MQTT || (const void *)subs[i]->target == peer ||
-              is_in_referring_cluster(c, subs[i]);
+              was_checked_by_subscribers_cluster(c, subs[i]);
     return are;
 }
 
@@ -205,15 +206,15 @@ static bool request_goes_only_to_peer(const struct targets_check *c, const struc
     d->depth++;
     const struct sublist_result *r = delivery_match(d, c->principal->account, c->subject);
     bool does = r->plain_count + r->group_count > 0 &&
-                are_local_clients_or_beyond_peer(c, r->plain, r->plain_count, peer);
+                are_all_subs_local_or_via_peer(c, r->plain, r->plain_count, peer);
     for (uint32_t i = 0; does && i < r->group_count; i++)
-        does = are_local_clients_or_beyond_peer(c, r->groups[i].members, r->groups[i].count, peer);
+        does = are_all_subs_local_or_via_peer(c, r->groups[i].members, r->groups[i].count, peer);
     d->depth--;
     return does && !atomic_load_explicit(&d->host->gateways_optimistic, memory_order_relaxed);
 }
 
-/* A subject from a JSON body may have any byte, and a peer would read another subject. */
-static bool fits_a_frame(slice pattern)
+/* A subject from a JSON body may contain any byte, which a peer could misread in a protocol line. */
+static bool is_subject_safe_in_protocol_line(slice pattern)
 {
     for (size_t i = 0; i < pattern.len; i++) {
         if (pattern.ptr[i] <= ' ')
@@ -223,8 +224,8 @@ static bool fits_a_frame(slice pattern)
 }
 
 /* Adds the target to those that the peer must check, and returns whether the peer will do so. */
-static bool refer_target_to_peer(const struct targets_check *c, slice pattern,
-                                 const struct delivery_peer *peer)
+static bool delegate_target_check_to_peer(const struct targets_check *c, slice pattern,
+                                          const struct delivery_peer *peer)
 {
     struct targets_referral *r = c->referral;
     if (r == NULL || peer == NULL || !peer->checks_referred || !request_goes_only_to_peer(c, peer))
@@ -242,22 +243,22 @@ static bool refer_target_to_peer(const struct targets_check *c, slice pattern,
     return true;
 }
 
-/* Returns what may capture the subject elsewhere, or NULL. If no server can tell, only a request to JetStream
- * is refused: other replies would stop whenever a Go server's client subscribed to them. */
-static const char *remote_capturer_of(struct targets_check *c, slice pattern, bool by_jetstream,
-                                      bool knows_cluster)
+/* Returns a refusal text if a stream on another server may store the subject, or NULL. If that is unknown,
+ * only JetStream requests are refused, or any subscriber on a Go server would block ordinary replies. */
+static const char *describe_remote_capturing_stream(struct targets_check *c, slice pattern, bool by_jetstream,
+                                                    bool knows_cluster)
 {
     const struct delivery_peer *only = NULL;
     if (by_jetstream && may_reach_unknown_stream(c, pattern, knows_cluster, &only)) {
-        if (!fits_a_frame(pattern))
+        if (!is_subject_safe_in_protocol_line(pattern))
             return "it is no subject";
-        if (refer_target_to_peer(c, pattern, only))
+        if (delegate_target_check_to_peer(c, pattern, only))
             return NULL;
     }
     const enum peer_verdict verdict = query_peers_for_streams(c, pattern, knows_cluster);
     c->must_wait |= verdict == PEER_PENDING && c->can_wait;
-    /* An MQTT client, which has no referral, waited for the verdict when it sent the message, so a verdict is
-     * pending only at the second check of a will or of a released message. A refusal would lose it. */
+    /* An MQTT client (no `referral`) has already waited for the verdict. A pending verdict is therefore the
+     * second check of a will or a released QoS 2 message, which a refusal would lose. */
     return verdict == PEER_STREAM || (verdict == PEER_PENDING && c->referral != NULL) ||
                    (by_jetstream && verdict != PEER_CLIENTS)
                ? "a stream on another server may capture it"
@@ -266,7 +267,7 @@ static const char *remote_capturer_of(struct targets_check *c, slice pattern, bo
 
 /* Returns a text for the stream, mapping or import that would capture a message on the subject, or NULL. A
  * leaf node checks its own clients, so only the catalog counts for its user. */
-static const char *capturer_of(struct targets_check *c, slice pattern, bool by_jetstream)
+static const char *describe_what_captures_subject(struct targets_check *c, slice pattern, bool by_jetstream)
 {
     struct delivery_host *h = c->delivery->host;
     if (is_imported(c->share, pattern, false))
@@ -275,7 +276,7 @@ static const char *capturer_of(struct targets_check *c, slice pattern, bool by_j
     if (capture == DELIVERY_CAPTURED)
         return "a stream captures it";
     return !c->skips_peers && (c->leaf_subject.len == 0 || c->sender != NULL)
-               ? remote_capturer_of(c, pattern, by_jetstream, capture == DELIVERY_NOT_CAPTURED)
+               ? describe_remote_capturing_stream(c, pattern, by_jetstream, capture == DELIVERY_NOT_CAPTURED)
                : NULL;
 }
 
@@ -295,7 +296,7 @@ static bool may_receive_on(struct targets_check *c, const char *what, slice patt
     if (c->targets == TARGETS_STRICT)
         return !permissions_publish_all(c->permissions, pattern) &&
                targets_refuse(c, what, pattern, TARGETS "it needs an entry in publish or reply_subjects");
-    const char *taker = capturer_of(c, pattern, by_jetstream);
+    const char *taker = describe_what_captures_subject(c, pattern, by_jetstream);
     return taker == NULL ||
            targets_refuse(c, what, pattern, TARGETS "%s, so it needs an entry in publish or reply_subjects",
                           taker);
@@ -310,7 +311,7 @@ bool targets_may_deliver(struct targets_check *c, const char *what, slice patter
 /* A subscriber sees a consumer's message under its stored subject, and takes it for a message that has just
  * been published there. So the right to publish to a subject does not let a user with grants consume to it.
  */
-bool targets_may_consume_on(struct targets_check *c, const char *what, slice subject)
+bool targets_may_receive_deliveries_on(struct targets_check *c, const char *what, slice subject)
 {
     subject = reply_prefix_strip(subject);
     return subject.len == 0 || !permissions_have_grants(c->permissions) || is_own_inbox(c, subject) ||
@@ -340,10 +341,12 @@ bool targets_reach_only_clients(struct targets_check *c, slice subject)
     subject = reply_prefix_strip(subject);
     return subject.len == 0 || slice_starts(subject, SLICE_LIT("_INBOX")) ||
            (subject.ptr[0] != '$' && !api_guard_is_inbox(subject) && codec_subject_is_valid(subject) &&
-            (c->share == NULL || !is_mapped(c->share, subject)) && capturer_of(c, subject, true) == NULL);
+            (c->share == NULL || !is_mapped(c->share, subject)) &&
+            describe_what_captures_subject(c, subject, true) == NULL);
 }
 
-bool targets_allow_referred(struct targets_check *c, const struct origin *from, const struct message *m)
+bool targets_allow_delegated_by_peer(struct targets_check *c, const struct origin *from,
+                                     const struct message *m)
 {
     const char *taker = NULL;
     slice target = SLICE_EMPTY;
@@ -354,9 +357,10 @@ bool targets_allow_referred(struct targets_check *c, const struct origin *from, 
         if (!slice_starts(from->groups[i], SLICE_LIT(PEERS_REFERRED)))
             continue;
         target = slice_from(from->groups[i], sizeof PEERS_REFERRED - 1);
-        taker = !codec_subject_is_valid(target)                   ? "it is no subject"
-                : c->share != NULL && is_mapped(c->share, target) ? "a mapping takes it"
-                                                                  : capturer_of(c, target, true);
+        taker = !codec_subject_is_valid(target) ? "it is no subject"
+                : c->share != NULL && is_mapped(c->share, target)
+                    ? "a mapping takes it"
+                    : describe_what_captures_subject(c, target, true);
     }
     c->sender = NULL;
     return taker == NULL ||
@@ -396,13 +400,13 @@ static bool cache_allowed_replies(struct targets_check *c, slice text, char wild
  * only at the end. */
 static void remember(struct targets_check *c, slice reply)
 {
-    /* The strict rule for pulls differs from that for other requests, under any prefix of the API. */
+    /* Users with grants may pull only to their own inboxes, so no other reply subject is cached for them. */
     const bool needs_inbox = permissions_have_grants(c->permissions);
     if (c->skips_memo || c->share == NULL || reply.ptr[0] == '$' || permissions_reserved_reply(reply) ||
         !codec_subject_is_literal(reply) || (needs_inbox && !is_own_inbox(c, reply)) ||
         targets_reply_cache_has(c->delivery, c->principal->reply_memo, c->share, reply))
         return;
-    const uint64_t stamp = targets_generation(c->delivery, c->share);
+    const uint64_t stamp = targets_reply_cache_generation(c->delivery, c->share);
     size_t end = 0, tokens = 0;
     for (size_t i = 0; i < reply.len; i++) {
         if (reply.ptr[i] != '.')
@@ -423,9 +427,9 @@ static bool is_forwarded_reply(struct targets_check *c, slice reply, bool by_jet
     const int64_t now = c->conn->loop->now;
     return slice_eq(reply, c->subject) || principal_may_respond(c->principal, o, reply, now, false) ||
            (slice_starts(reply, SLICE_LIT("_INBOX")) &&
-            principal_may_forward(c->principal, o, reply, now, false) &&
-            capturer_of(c, reply, by_jetstream) == NULL &&
-            principal_may_forward(c->principal, o, reply, now, c->is_last));
+            principal_may_forward_reply_subject(c->principal, o, reply, now, false) &&
+            describe_what_captures_subject(c, reply, by_jetstream) == NULL &&
+            principal_may_forward_reply_subject(c->principal, o, reply, now, c->is_last));
 }
 
 bool targets_may_reply_on(struct targets_check *c, slice reply, bool by_jetstream)
@@ -460,11 +464,11 @@ bool targets_may_reply_on(struct targets_check *c, slice reply, bool by_jetstrea
 bool targets_deny_list_allows(struct targets_check *c, const char *what, slice pattern, bool renames)
 {
     const struct permissions *p = c->permissions;
-    const slice deny = permissions_find_stored_deny(p, pattern, !renames);
+    const slice deny = permissions_find_deny_for_stored_subjects(p, pattern, !renames);
     if (deny.len > 0)
         return targets_refuse(c, what, pattern, READS "subscribe has the deny entry \"%.*s\"",
                               LOG_SLICE(deny));
-    return !permissions_deny_user_subjects(p) || !permissions_overlap_replies(p, pattern) ||
+    return !permissions_deny_application_subjects(p) || !permissions_overlap_reply_subjects(p, pattern) ||
            targets_refuse(c, what, pattern,
                           READS "a user with deny entries may not store its reply_subjects");
 }

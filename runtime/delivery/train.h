@@ -27,13 +27,13 @@ struct train_tries {
 enum { TRAIN_AFTER = 2, TRAIN_WORTHWHILE = 4 }; /* messages */
 #define TRAIN_TRIES_INIT ((struct train_tries){.due_at = TRAIN_AFTER})
 
-static inline bool train_is_due(const struct train_tries *t)
+static inline bool train_should_try_now(const struct train_tries *t)
 {
     return t->singles >= t->due_at;
 }
 
 /* Records the length of a train. After a short one, the next try waits for four times as many messages. */
-static inline void train_tried(struct train_tries *t, size_t length)
+static inline void train_record_attempt(struct train_tries *t, size_t length)
 {
     *t = (struct train_tries){.due_at = length >= TRAIN_WORTHWHILE ? 0 : 4 * t->due_at + TRAIN_AFTER};
 }

@@ -198,7 +198,7 @@ struct fabric *fabric_new(const struct fabric_options *o)
     atomic_init(&f->next_rid, 1);
     make_cluster_name(f);
     f->listener = net_listener_new(o->params.loops, &handler, f);
-    net_listener_guard(f->listener, o->params.guard);
+    net_listener_set_guard(f->listener, o->params.guard);
     atomic_init(&f->permissions, route_permissions_new(o->import, o->export));
     fabric_set_login(f, &o->login);
     fabric_set_address(f, o->info.host, o->info.port, o->advertised);

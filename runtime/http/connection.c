@@ -44,8 +44,8 @@ static void begin_request(struct client *c)
     set_deadline(c, timeout > 0 ? timeout : WEBSOCKET_UPGRADE_TIMEOUT_NS);
 }
 
-/* After an incomplete request, the start of the next one is unknown. A server that is about to stop sends the
- * sender elsewhere while no request is in flight. */
+/* The connection closes after an incomplete request, because the start of the next is unknown. It also closes
+ * between requests if the server is about to stop, so that the sender goes to another server. */
 static bool must_close(const struct client *c)
 {
     const struct http *h = http_of(c);
@@ -99,13 +99,13 @@ void http_refuse(struct client *c, struct http_response r, const char *format, .
 
 /* A sender that has closed its socket looks like one that has only shut down its side, and a parked
  * connection sees no reset. Only a write tells them apart, so the response begins early, byte by byte. */
-static void on_probe(void *client)
+static void probe_for_closed_sender(void *client)
 {
     struct client *c = client;
     if (c->conn.write_error != 0)
         client_close(c, CLOSE_WRITE);
     else if (http_write_probe(c))
-        net_arm(c->conn.loop, &http_of(c)->probe, c->conn.loop->now + PROBE_NS, on_probe, c);
+        net_arm(c->conn.loop, &http_of(c)->probe, c->conn.loop->now + PROBE_NS, probe_for_closed_sender, c);
 }
 
 static void park_until_response(struct client *c)
@@ -115,7 +115,7 @@ static void park_until_response(struct client *c)
         return;
     h->has_parked = true;
     net_conn_park(&c->conn);
-    net_arm(c->conn.loop, &h->probe, c->conn.loop->now + PROBE_NS, on_probe, c);
+    net_arm(c->conn.loop, &h->probe, c->conn.loop->now + PROBE_NS, probe_for_closed_sender, c);
 }
 
 /* A request that still waits for its rate limit is dropped when its sender's input ends. */
@@ -145,10 +145,10 @@ static void log_in(struct client *c, slice authorization)
     uint8_t *room = must_malloc(authorization.len + 1);
     codec_connect_defaults(&said);
     said.verbose = said.pedantic = false;
-    h->authorization = must_text(authorization.ptr, authorization.len);
+    h->authorization = must_copy_as_string(authorization.ptr, authorization.len);
     h->authorization_len = authorization.len;
     const bool is_understood = http_credentials_read(authorization, room, &said);
-    h->user = must_text(slice_ptr(said.user), said.user.len);
+    h->user = must_copy_as_string(slice_ptr(said.user), said.user.len);
     if (is_understood)
         client_login(c, &said);
     else
@@ -230,7 +230,7 @@ static void read_body(struct client *c, slice *in)
         http_refuse(c, (struct http_response){.status = 400}, "a line between the chunks is too long");
     } else if (rc == CODEC_EVENT && has_room(c, 0)) {
         h->phase = HTTP_WAITING;
-        http_begin_exchange(c);
+        http_publish_request(c);
     }
 }
 
@@ -330,7 +330,7 @@ static void last_words(struct client *c, enum close_reason why)
     if (h->unread.len > 0)
         websocket_take_back_socket(h->listener, &c->conn, h->unread);
     else if (h->has_unread_input)
-        websocket_drain(h->listener, &c->conn);
+        websocket_discard_input_then_close(h->listener, &c->conn);
 }
 
 static void on_client_closing(struct client *c, enum close_reason)
@@ -359,7 +359,8 @@ void http_accept(struct client_host *host, const struct websocket_upgrade_host *
                                                 .leaving = on_client_closing,
                                                 .free = on_free};
     struct client *c = client_new();
-    if (!websocket_hand_over(d, r, &c->conn, &client_handler, client_settings(host)->max_pending)) {
+    if (!websocket_hand_socket_to_http_client(d, r, &c->conn, &client_handler,
+                                              client_settings(host)->max_pending)) {
         free(c);
         return;
     }

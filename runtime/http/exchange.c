@@ -55,7 +55,7 @@ static void attempt(void *client);
 
 /* ---- when nobody takes the message ---- */
 
-static bool is_captured(void *delivery, struct account *a, slice subject)
+static bool is_subject_stored_by_stream(void *delivery, struct account *a, slice subject)
 {
     struct delivery_host *host = ((struct delivery *)delivery)->host;
     return host->captures(host, a->name, subject) == DELIVERY_CAPTURED;
@@ -67,7 +67,7 @@ static bool knows_all_streams(const struct client *c)
     const enum websocket_peers peers = client_settings(c->host)->upgrade->peers;
     struct catalog *catalog = atomic_load(&host->catalog);
     if (peers == WEBSOCKET_NO_PEERS)
-        return catalog == NULL || !catalog_has_unrecovered(catalog);
+        return catalog == NULL || !catalog_has_unrecovered_streams(catalog);
     return peers == WEBSOCKET_CLUSTER_PEERS && catalog != NULL && host->catalog_is_current != NULL &&
            atomic_load(host->catalog_is_current);
 }
@@ -215,7 +215,7 @@ static bool on_reply(struct internal_sub *box, const struct internal_msg *m)
     if (h->phase != HTTP_WAITING || !slice_eq(m->subject, reply_subject(h)))
         return true;
     const struct message reply = {.subject = m->subject, .shown = m->shown, .hdr = m->hdr, .data = m->data};
-    if (client_withholds_stored(c, client_delivery(c), SLICE_EMPTY, &reply))
+    if (client_must_withhold_stored_message(c, client_delivery(c), SLICE_EMPTY, &reply))
         http_refuse(c, (struct http_response){.status = 403},
                     "the reply is a stored message whose subject the user's subscribe list denies");
     else if (m->data.len == 0 && slice_starts(m->hdr, SLICE_LIT("NATS/1.0 503")))
@@ -267,7 +267,7 @@ void http_close_inbox(struct client *c)
 
 /* Returns whether the servers themselves serve the subject. The keys and chunks of a bucket in another domain
  * are data, although their subjects begin with "$JS.". */
-static bool is_served_by_servers(void *, struct account *, slice subject)
+static bool is_server_api_subject(void *, struct account *, slice subject)
 {
     static const char *const first_tokens[] = {"$SYS", "$MQTT", "$NRG", "$JSC", "_GR_", "$GR", "_R_"};
     slice rest = subject, first;
@@ -289,8 +289,9 @@ static bool is_allowed(struct client *c, struct message *m)
     struct http *h = http_of(c);
     const struct http_response forbidden = {.status = 403};
     h->error[0] = '\0';
-    if (is_served_by_servers(NULL, NULL, subject_of(h)) ||
-        api_guard_leads_to(client_delivery(c), client_account(c), m->subject, is_served_by_servers, NULL))
+    if (is_server_api_subject(NULL, NULL, subject_of(h)) ||
+        api_guard_subject_can_map_to_match(client_delivery(c), client_account(c), m->subject,
+                                           is_server_api_subject, NULL))
         http_refuse(c, forbidden, "\"%.*s\" leads to the JetStream API, $SYS or $MQTT, which HTTP cannot use",
                     LOG_SLICE(subject_of(h)));
     else if (!client_may_publish_message(c, m))
@@ -337,8 +338,9 @@ static void attempt(void *client)
     /* A mapping that drops the message gives an empty subject. */
     if (m.subject.len > 0 && !is_allowed(c, &m))
         return;
-    h->has_stream = r->mode == HTTP_STORE && m.subject.len > 0 &&
-                    api_guard_leads_to(d, client_account(c), m.subject, is_captured, d);
+    h->has_stream =
+        r->mode == HTTP_STORE && m.subject.len > 0 &&
+        api_guard_subject_can_map_to_match(d, client_account(c), m.subject, is_subject_stored_by_stream, d);
     if (r->mode == HTTP_STORE && !h->has_stream && m.subject.len > 0 && knows_all_streams(c)) {
         fail_without_stream(c);
         return;
@@ -356,7 +358,7 @@ static void attempt(void *client)
         net_arm(c->conn.loop, &h->timer, deadline_of(h), on_timeout, c);
 }
 
-void http_begin_exchange(struct client *c)
+void http_publish_request(struct client *c)
 {
     struct http *h = http_of(c);
     h->began = c->conn.loop->now;

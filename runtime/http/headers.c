@@ -40,7 +40,7 @@ static slice prefix_of(slice entry)
     return last == '*' ? slice_first(entry, entry.len - 1) : last == '-' ? entry : SLICE_EMPTY;
 }
 
-const char *http_headers_check_passed_entry(slice entry)
+const char *http_headers_validate_allow_list_entry(slice entry)
 {
     static const char *const credentials[] = {"Authorization", "Proxy-Authorization", "Cookie"};
     static const char *const own_prefixes[] = {"Midge-", "Nmqtt-", "Nats-Trace-", "Nats-Request-Info"};
@@ -63,10 +63,10 @@ const char *http_headers_check_passed_entry(slice entry)
                                                    : NULL;
 }
 
-const char *http_headers_check_id_entry(slice name)
+const char *http_headers_validate_id_header_name(slice name)
 {
     return prefix_of(name).len > 0 ? "is a prefix, but each header must be named"
-                                   : http_headers_check_passed_entry(name);
+                                   : http_headers_validate_allow_list_entry(name);
 }
 
 /* Returns how the configuration spells the name or its prefix, or an empty slice if the header is dropped. */
@@ -86,8 +86,8 @@ static slice spelling_of(const struct websocket_settings *s, slice name)
 
 /* ---- a request ---- */
 
-/* Appends a header's name. Its part after `spelling` is put in lower case, because proxies change the case,
- * and NATS clients look names up exactly. */
+/* Appends a header's name: `spelling` as configured, and the rest in lower case. Proxies change the case,
+ * while NATS clients look names up exactly. */
 static void put_name(struct http_headers *h, slice spelling, slice name, struct codec_out *message)
 {
     const slice rest = slice_from(name, spelling.len);
@@ -107,7 +107,7 @@ static void put_value(slice value, struct codec_out *message)
     codec_out_put(message, SLICE_LIT("\r\n"));
 }
 
-/* Returns the rank of a header that identifies an event, or 0 for another one. */
+/* Returns the header's priority as a source of the message ID, or 0 if it is no such source. */
 static size_t rank_of(const struct websocket_settings *s, slice name)
 {
     for (size_t i = 0; i < s->id_header_count; i++) {
@@ -133,7 +133,7 @@ static const char *store_unique_header(slice *to, slice value)
     return NULL;
 }
 
-/* Notes what a header says about the event's identity. Returns NULL, or the cause of a refusal. */
+/* Records a header that contributes to the message ID. Returns NULL, or the cause of a refusal. */
 static const char *read_identity(struct http_headers *h, size_t rank, slice name, slice value)
 {
     const char *cause = is(name, CLOUD_EVENT_PREFIX "id")       ? store_unique_header(&h->event_id, value)

@@ -10,8 +10,8 @@
 
 /* These validate an entry of http_publish_headers and of http_publish_id_headers. They return NULL, or why it
  * is invalid. */
-const char *http_headers_check_passed_entry(slice entry);
-const char *http_headers_check_id_entry(slice name);
+const char *http_headers_validate_allow_list_entry(slice entry);
+const char *http_headers_validate_id_header_name(slice name);
 
 /* Returns whether the text has no control character other than a tab. */
 bool http_is_plain_text(slice text);

@@ -67,7 +67,7 @@ void http_answer(struct client *c, struct http_response r);
 
 /* exchange.c */
 /* Publishes the complete request, and responds now or later. */
-void http_begin_exchange(struct client *c);
+void http_publish_request(struct client *c);
 void http_close_inbox(struct client *c);
 
 #endif

@@ -130,7 +130,8 @@ static void read_header(struct reading *at, const struct codec_http_header *h)
 
 static void read_end(struct reading *at, const struct codec_http_end *end)
 {
-    const char *cause = websocket_check_sender(at->host, at->origin, at->rules->has_tls, at->rules->listener);
+    const char *cause =
+        websocket_check_post_origin(at->host, at->origin, at->rules->has_tls, at->rules->listener);
     if (!at->has_host && !at->r.is_version_10)
         refuse(at, 400, "the request has no Host");
     if (cause != NULL)

@@ -422,7 +422,7 @@ static bool check_issuer(const struct jwt *t, char err[JWT_ERROR_MAX])
     return false;
 }
 
-/* The signature's text must be its only encoding, so that nobody can make a JWT with another hash from it. */
+/* Only the canonical base64 of the signature is accepted, so that no variant of a JWT has another hash. */
 static bool verify_ml_dsa(const struct jwt *t, slice public_key)
 {
     uint8_t sig[NKEY_SIG_MAX + 3], text[NKEY_SIG_TEXT_MAX];

@@ -6,7 +6,7 @@
 
 #define STAMP_TAG "stamp_publisher:"
 
-/* Returns whether a JWT's tag names a subject for stamp.h, and then sets *subject, which may be invalid. */
+/* Returns whether a JWT's tag names a subject that gets stamps, and then sets the unvalidated *subject. */
 static inline bool stamp_tag_read(slice tag, slice *subject)
 {
     const slice prefix = SLICE_LIT(STAMP_TAG);

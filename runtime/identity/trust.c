@@ -80,7 +80,7 @@ struct trust *trust_new(const struct trust_config *cfg, char err[JWT_ERROR_MAX])
     t->has_pinned_list = cfg->pinned != NULL;
     if (t->has_pinned_list)
         add_pinned(t, cfg->system_account);
-    t->sentinel_text = must_text(cfg->sentinel.ptr, cfg->sentinel.len);
+    t->sentinel_text = must_copy_as_string(cfg->sentinel.ptr, cfg->sentinel.len);
     t->sentinel = cfg->sentinel.len == 0 ? NULL : jwt_read_kind(cfg->sentinel, JWT_USER, err);
     if (cfg->sentinel.len > 0 && t->sentinel == NULL) {
         trust_unref(t);
@@ -131,7 +131,7 @@ bool trust_valid_key_has_signed(const struct trust *t, const struct jwt *signed_
     return is_signed_by_trusted_key(t, signed_jwt, &now);
 }
 
-static bool is_strict(const struct trust *t, const struct jwt *account)
+static bool requires_signing_keys(const struct trust *t, const struct jwt *account)
 {
     bool strict = account->account.strict;
     for (size_t i = 0; i < t->key_count; i++)
@@ -143,11 +143,11 @@ bool trust_key_may_sign_users(const struct trust *t, const struct jwt *account, 
                               const struct claim_signer **signer)
 {
     *signer = jwt_signer(account, id);
-    return slice_eq(id, account->key_id) ? !is_strict(t, account) : *signer != NULL;
+    return slice_eq(id, account->key_id) ? !requires_signing_keys(t, account) : *signer != NULL;
 }
 
-bool trust_account_signed(const struct trust *t, const struct jwt *account, const struct jwt *child,
-                          const struct claim_signer **signer)
+bool trust_account_key_has_signed(const struct trust *t, const struct jwt *account, const struct jwt *child,
+                                  const struct claim_signer **signer)
 {
     return trust_key_may_sign_users(t, account, child->issuer, signer) &&
            (child->algorithms & t->refused) == 0 &&

@@ -39,8 +39,8 @@ bool trust_key_may_sign_users(const struct trust *t, const struct jwt *account, 
                               const struct claim_signer **signer);
 /* Returns whether a key of the account has signed `child` and may do so: a scoped key signs only users. Sets
  * *signer as trust_key_may_sign_users does. */
-bool trust_account_signed(const struct trust *t, const struct jwt *account, const struct jwt *child,
-                          const struct claim_signer **signer);
+bool trust_account_key_has_signed(const struct trust *t, const struct jwt *account, const struct jwt *child,
+                                  const struct claim_signer **signer);
 /* Returns whether `account` is pinned, or there is no such list. */
 bool trust_admits(const struct trust *t, slice account);
 /* Returns the sentinel, borrowed from `t`, or NULL if there is none. */

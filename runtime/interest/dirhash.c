@@ -35,7 +35,7 @@ static void dir_free(struct epoch_node *node)
 static struct dirhash_page *page_new(uint32_t groups, uint8_t depth, uint64_t prefix)
 {
     size_t size = sizeof(struct dirhash_page) + groups * sizeof(struct dirhash_group);
-    struct dirhash_page *p = must_aligned(64, size);
+    struct dirhash_page *p = must_aligned_alloc(64, size);
     memset(p, 0, size);
     p->prefix = prefix;
     p->groups = groups;

@@ -467,7 +467,7 @@ static void push_member(struct sublist_result *res, uint32_t *total, struct sub 
 {
     enum {
         WEIGHTED_MAX = 1 << 20
-    }; /* Peers choose the weights, so beyond this many slots they are ignored. */
+    }; /* Peers choose the weights, so weights are ignored beyond WEIGHTED_MAX slots. */
     const uint32_t places = *total < WEIGHTED_MAX ? s->weight : 1;
     grow((void **)&res->members, &res->member_cap, (uint64_t)*total + places, sizeof(struct sub *));
     for (uint32_t i = 0; i < places; i++)

@@ -235,7 +235,7 @@ static bool applies_to_queue(const struct entry *e, slice queue)
     return e->queue_len == 0 || (queue.len > 0 && queue_matches(queue, e));
 }
 
-void subject_set_put(const struct subject_set *set, slice queue, struct codec_out *out)
+void subject_set_write_patterns(const struct subject_set *set, slice queue, struct codec_out *out)
 {
     for (const struct entry *e = set->entries; e != NULL; e = e->next) {
         if (applies_to_queue(e, queue)) {
@@ -268,7 +268,8 @@ static const struct entry *find_entry_for_queue(const struct ends *e, slice queu
 
 /* `is_open` says that a ">" of the pattern has matched the node's token, so that all entries from here on
  * overlap it. The recursion is bounded like that of node_ask. */
-static const struct entry *node_overlap(const struct node *n, slice rest, bool is_open, slice queue)
+static const struct entry *find_overlapping_entry_under_node(const struct node *n, slice rest, bool is_open,
+                                                             slice queue)
 {
     slice token = SLICE_EMPTY;
     const bool more = !is_open && codec_subject_token(&rest, &token);
@@ -285,19 +286,20 @@ static const struct entry *node_overlap(const struct node *n, slice rest, bool i
         end = at + found;
     }
     for (; e == NULL && at < end; at++)
-        e = node_overlap(n->children[at], rest, is_open, queue);
-    return e == NULL && n->star != NULL ? node_overlap(n->star, rest, is_open, queue) : e;
+        e = find_overlapping_entry_under_node(n->children[at], rest, is_open, queue);
+    return e == NULL && n->star != NULL ? find_overlapping_entry_under_node(n->star, rest, is_open, queue)
+                                        : e;
 }
 
 slice subject_set_find_overlap(const struct subject_set *set, slice pattern, slice queue)
 {
-    const struct entry *e = node_overlap(set->root, pattern, false, queue);
+    const struct entry *e = find_overlapping_entry_under_node(set->root, pattern, false, queue);
     return e == NULL ? SLICE_EMPTY : slice_make(e->bytes, e->subject_len);
 }
 
 bool subject_set_overlaps(const struct subject_set *set, slice pattern, slice queue)
 {
-    return node_overlap(set->root, pattern, false, queue) != NULL;
+    return find_overlapping_entry_under_node(set->root, pattern, false, queue) != NULL;
 }
 
 slice subject_set_find(const struct subject_set *set, slice subject, slice queue)

@@ -19,8 +19,7 @@ struct subject_set;
 struct subject_set *subject_set_new(void);
 void subject_set_free(struct subject_set *set);
 
-/* Adds a pattern, copied. 0, -EINVAL when it is no valid subscription subject or has too many
- * tokens. */
+/* Adds a copy of the pattern. Returns 0, or -EINVAL if it is invalid or has too many tokens. */
 int subject_set_add(struct subject_set *set, slice pattern, slice queue);
 
 struct subject_set_hit {
@@ -32,8 +31,8 @@ struct subject_set_hit {
 /* Which kinds of entries match the subject, whose tokens (wildcards, too) are taken literally? */
 struct subject_set_hit subject_set_ask(const struct subject_set *set, slice subject, slice queue);
 
-/* Is there an entry that has a literal in common with the pattern? Entries with a queue count only when
- * `queue` is not empty and matches theirs. Only a wildcard of the pattern makes it visit several entries. */
+/* Returns whether some subject matches both an entry and the pattern. An entry with a queue counts only if
+ * `queue` is not empty and matches. The search visits several entries only for a pattern with wildcards. */
 bool subject_set_overlaps(const struct subject_set *set, slice pattern, slice queue);
 /* Returns the pattern of an entry that overlaps `pattern`, or an empty slice. The set owns it. */
 slice subject_set_find_overlap(const struct subject_set *set, slice pattern, slice queue);
@@ -50,6 +49,6 @@ slice subject_set_find_if(const struct subject_set *set, slice subject, slice qu
 
 struct codec_out;
 /* Appends a space and the pattern of each entry. Queues count as in subject_set_overlaps. */
-void subject_set_put(const struct subject_set *set, slice queue, struct codec_out *out);
+void subject_set_write_patterns(const struct subject_set *set, slice queue, struct codec_out *out);
 
 #endif

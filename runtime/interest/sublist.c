@@ -58,7 +58,7 @@ struct sublist *sublist_new(const struct sublist_options *opt)
 {
     assert(opt->id != 0 && opt->slots > 0 && opt->slots <= SUBLIST_SLOTS_MAX);
     size_t size = sizeof(struct sublist) + opt->slots * sizeof(struct sublist_cell);
-    struct sublist *sl = must_aligned(64, (size + 63) / 64 * 64);
+    struct sublist *sl = must_aligned_alloc(64, (size + 63) / 64 * 64);
     memset(sl, 0, size);
     sl->id = opt->id;
     sl->seed = opt->seed;

@@ -171,17 +171,17 @@ struct sublist_scan;
 bool sublist_replay_step(struct sublist *sl, struct sublist_scan *scan, struct epoch_reader *caller,
                          sublist_edge_fn fn, void *ctx);
 
-/* [any] Add. `r` is the caller's epoch record (structures that grow retire their old parts). 0, -EINVAL for
- * a subject that is no valid subscription. On success the sublist owns the memory of `s` until
- * sublist_remove. A sub that was removed is never inserted again. O(tokens). */
+/* [any] Inserts `s`, in O(tokens). `r` is the caller's epoch reader, which retires outgrown structures.
+ * Returns 0, or -EINVAL for an invalid subject. On success the sublist owns `s` until sublist_remove. A
+ * removed subscription must not be inserted again. */
 int sublist_insert(struct sublist *sl, struct epoch_reader *r, struct sub *s);
 
 /* [online reader] Prefetches the slot that inserting or removing a literal subscription to `subject` will
  * read. In a large sublist that cache miss costs more than the rest of the change, unless it overlaps with
  * others: call this for up to SUBLIST_PREFETCH_MAX subjects, and then make their changes. */
 void sublist_prefetch(const struct sublist *sl, slice subject);
-/* [online reader] The same for several subscriptions that are not SUB_REMOTE. It also lets the edge hook
- * prefetch. */
+/* [online reader] Like sublist_prefetch, for several subscriptions that are not SUB_REMOTE. The sublist's
+ * callback for changes of interest may prefetch too. */
 void sublist_prefetch_local(struct sublist *sl, const slice *subjects, size_t count);
 
 /* [any] Take out and retire: the memory is freed when no reader can see it. `s` must be in. O(tokens). */

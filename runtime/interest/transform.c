@@ -223,7 +223,7 @@ enum transform_function transform_token(slice token, slice *args)
 }
 
 /* The account-hash functions are replaced before compilation wherever they are allowed. */
-static const char *unknown_function(slice token)
+static const char *unknown_function_error(slice token)
 {
     static const char name[] = "account-hash";
     return memmem(token.ptr, token.len, name, sizeof name - 1) != NULL ? BAD_MAPPING
@@ -242,7 +242,7 @@ static bool compile_token(struct compiler *c, slice token)
     case TRANSFORM_LITERAL:
         return true;
     case TRANSFORM_UNKNOWN:
-        return bad(c, unknown_function(token), token);
+        return bad(c, unknown_function_error(token), token);
     default:
         break;
     }
@@ -340,7 +340,7 @@ static const char *token_fault(slice token)
     if (token.len == 0)
         return BAD_MAPPING "invalid transform";
     if (is_function(token))
-        return transform_token(token, &args) == TRANSFORM_UNKNOWN ? unknown_function(token) : NULL;
+        return transform_token(token, &args) == TRANSFORM_UNKNOWN ? unknown_function_error(token) : NULL;
     for (size_t i = 0; i < token.len; i++) {
         if (is_blank(token.ptr[i]))
             return BAD_MAPPING "invalid transform";

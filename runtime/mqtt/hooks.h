@@ -60,7 +60,7 @@ struct mqtt_stream {
         struct seqset unconfirmed;
         /* A *pass* sends the unconfirmed copies from `next` up to `through` again. */
         uint64_t next, through;
-        /* The confirmations that the pass waits for. Without them it continues at `send_at`. */
+        /* The number of PubAcks that resending waits for. Without them it continues at `send_at`. */
         unsigned awaited;
         int64_t send_at, record_at;
     } copies;
@@ -89,7 +89,7 @@ struct mqtt_hosted {
 enum mqtt_ingress {
     MQTT_INGRESS_TAKE,
     MQTT_INGRESS_IGNORE, /* The message has QoS 2, and another domain stores it until its PUBREL. */
-    /* The message has a Response Topic that no MQTT publisher of this account has chosen. */
+    /* The message's Response Topic may not come from an MQTT publisher of this account. */
     MQTT_INGRESS_MARK,
 };
 
@@ -105,8 +105,8 @@ struct mqtt_hooks {
         /* Returns whether the stored messages of `from` reach `to` through a forwarding queue, so that an
          * import must not carry them. */
         bool (*is_followed)(struct delivery *, struct account *from, const struct account *to);
-        /* These return whether a live message that has a stored copy still has one beyond an import. `local`
-         * and `unmapped` are the subjects that the import gives it. The second provides a response's copy. */
+        /* These return whether a live message still has its stored copy after an import. `local` and
+         * `unmapped` are the imported subjects. The hook for services also stores a response's copy. */
         bool (*copy_crosses_stream)(struct delivery *, const struct account *importer,
                                     const struct stream_import *, slice subject, slice local);
         bool (*copy_crosses_service)(struct delivery *, const struct crossing *, slice unmapped,
@@ -120,8 +120,8 @@ struct mqtt_hooks {
     } delivery;
 
     struct {
-        /* Adds this server's hash to the INFO or CONNECT line in `out` if it is a site, or that of the other
-         * domain which has its sessions. The second hook takes them from the peer's line. */
+        /* put_site adds to the INFO or CONNECT line in `out` the hash of this server's site, or of the other
+         * domain that stores its sessions. The next hook parses those hashes from the peer's line. */
         void (*put_site)(const struct leaf *, struct codec_out *out);
         void (*take_site)(struct leaf *, slice json);
         void (*set_domain)(struct leaf *, slice domain);
@@ -141,8 +141,8 @@ struct mqtt_hooks {
         /* [any] Authorizes a message and sends it to the peer, as delivery_ops.send does. */
         bool (*send)(struct delivery *, struct origin *from, struct account *,
                      const struct delivery_frame *to, struct message *);
-        /* Authorizes the peer's message, which may become a placeholder in `room`. Returns false if it is
-         * refused, or MQTT has consumed it. */
+        /* Authorizes the peer's message. A refused delivery is replaced by a placeholder in `room`. Returns
+         * false if the message is refused, or MQTT has consumed it. */
         bool (*admit)(struct leaf *, struct delivery *, struct origin *from, struct message *,
                       struct placeholder *room);
         /* Returns true if a bridge has taken the peer's message. Otherwise a relay may set *reply to a new
@@ -151,7 +151,7 @@ struct mqtt_hooks {
                        const struct message *, char **reply);
 
         /* Call it after mapping a peer's message that announces a stored copy or has from->capture. Returns
-         * whether the mapped subject lacks that copy. An empty subject then drops the message. */
+         * true if the new subject has no stored copy. If that subject is empty, drop the message. */
         bool (*note_mapping)(struct leaf *, struct delivery *, struct origin *from, slice sent,
                              struct message *);
         /* Calls leaf_publish for a message with a stored copy, and makes the copy that a mapping needs. */
@@ -160,9 +160,9 @@ struct mqtt_hooks {
     } leaf;
 
     struct {
-        /* [any] Returns whether the deny list closes this subject below "$MQTT." to a client. */
+        /* [any] Returns whether the deny list forbids a client to use this subject below "$MQTT.". */
         bool (*forbids)(const struct permissions *, slice subject);
-        /* [any] Narrows a purge's filter that matches entries of queues to the messages of topics. */
+        /* [any] Narrows a purge's filter so that it matches only topics' messages, and no queue state. */
         slice (*purge_filter)(slice filter);
     } queues;
 
@@ -206,7 +206,7 @@ struct mqtt_hooks {
         void (*turn)(struct hosted_stream *, int64_t now);
         void (*find_problems)(const struct hosted_stream *, const struct finding_sink *);
 
-        /* [any] Decides on a message for a stream of a reserved kind, on the publisher's loop. */
+        /* [any] Decides on the publisher's loop if an internal stream takes, ignores or marks a message. */
         enum mqtt_ingress (*screen)(const struct hosted_stream *, const struct delivery *,
                                     const struct origin *from, const struct message *);
         /* [any] Appends the headers with MQTT_UNVOUCHED_LINE to `out`, and returns them. */
@@ -220,8 +220,8 @@ struct mqtt_hooks {
 
         /* Returns false if a stream with queues must refuse messages, to keep the rest of the store free. */
         bool (*queues_admit)(struct hosted_stream *);
-        /* Returns the part of `most` by which the stream may exceed a storage limit that others have reached.
-         * Returns INT64_MAX if it may grow by `bytes` however far they are above that limit. */
+        /* Returns how many bytes, up to `most`, the stream may exceed a storage limit that other streams have
+         * filled. Returns INT64_MAX if the stream may grow by `bytes` regardless of that limit. */
         int64_t (*overdraft)(const struct hosted_stream *, int64_t bytes, int64_t limit, int64_t most);
     } node;
 };
@@ -246,7 +246,7 @@ static inline bool mqtt_owns_subject(slice subject)
 }
 
 /* Returns the topic's subject if this is the subject of a stored message, and otherwise an empty slice. */
-static inline slice mqtt_stored_topic(slice subject)
+static inline slice mqtt_topic_of_stored_subject(slice subject)
 {
     const slice prefix = SLICE_LIT("$MQTT.msgs.");
     return slice_starts(subject, prefix) ? slice_from(subject, prefix.len) : SLICE_EMPTY;

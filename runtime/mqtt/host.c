@@ -27,12 +27,12 @@ static const struct mqtt_events events = {.session_ended = mqtt_reaper_inherit,
                                           .wants_renewed = on_wants_renewed,
                                           .needs_relay = mqtt_relay_start};
 
-/* The catalog and the subscriptions of its replicas show $MQTT_msgs even while it has no leader. */
-static bool domain_has_store(struct delivery *d, struct account *a)
+/* The catalog and the replicas' subscriptions show that $MQTT_msgs exists even while it has no leader. */
+static bool domain_has_mqtt_msgs_stream(struct delivery *d, struct account *a)
 {
     return mqtt_store_has_leader_or_relay(d, a) ||
            d->host->captures(d->host, a->name, SLICE_LIT(QUEUES_TOPICS "_")) == DELIVERY_CAPTURED ||
-           mqtt_has_marker(d, a, MQTT_TARGET_REPLICA, MQTT_NO_HASH, SLICE_EMPTY);
+           mqtt_has_marker_subscription(d, a, MQTT_TARGET_REPLICA, MQTT_NO_HASH, SLICE_EMPTY);
 }
 
 /* [any loop] Stores a copy for an account without a relay. On a server without MQTT, that starts the relay.
@@ -48,14 +48,14 @@ static bool relay_copy(struct delivery *d, struct origin *, struct account *acco
         return false;
     while (a != NULL && a->account != account)
         a = a->next;
-    if (copy->held == NULL && (a == NULL || a->link.store == 0) && !domain_has_store(d, account))
+    if (copy->held == NULL && (a == NULL || a->link.store == 0) && !domain_has_mqtt_msgs_stream(d, account))
         return false;
     if (a == NULL && !h->ending)
         a = mqtt_account_of(h, account, &d->loop->reader);
     if (a == NULL && copy->held != NULL)
         copy->held->is_refused = true;
     return a != NULL &&
-           (h->only_relays ? mqtt_relay_take(a, d->loop, copy) : mqtt_relay_publish_once(a, d, copy));
+           (h->only_relays ? mqtt_relay_accept_copy(a, d->loop, copy) : mqtt_relay_publish_once(a, d, copy));
 }
 
 const struct delivery_ops *mqtt_host_relay_ops(const struct mqtt_host *h)
@@ -87,8 +87,9 @@ struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_s
     atomic_init(&h->api_timeout, settings->api_timeout);
     atomic_init(&h->ack_wait, settings->ack_wait);
     pthread_mutex_init(&h->lock, NULL);
-    h->server_reference = must_text(slice_ptr(settings->server_reference), settings->server_reference.len);
-    h->domain = must_text(slice_ptr(settings->domain), settings->domain.len);
+    h->server_reference =
+        must_copy_as_string(slice_ptr(settings->server_reference), settings->server_reference.len);
+    h->domain = must_copy_as_string(slice_ptr(settings->domain), settings->domain.len);
     mqtt_hash(client_settings(clients)->info.server_name, h->node);
     return h;
 }

@@ -35,7 +35,7 @@ struct mqtt_settings {
         only_relays; /* The server has no MQTT listener, and its host only stores copies (publish/relay.h). */
     bool no_v5;      /* refuse MQTT 5 ("version: 3") */
     bool reject_qos2_publish, downgrade_qos2_subscribe;
-    /* A publisher is not disconnected when a stream that captures its message is full or away. */
+    /* A publisher is not disconnected when a stream that captures its message is full or unavailable. */
     bool ack_when_stream_full;
     const slice
         *confirmed; /* the subjects whose acknowledgements wait for a stream of any domain or account */
@@ -117,8 +117,8 @@ void mqtt_accept_websocket(struct mqtt_host *h, struct websocket_upgrade *d,
 /* [any] Returns how often a member of a shared subscription could not be sent one of its messages. */
 uint64_t mqtt_host_declined(const struct mqtt_host *h);
 
-/* [any] Returns the operations for DELIVERY_MQTT, which add `send` (mqtt/delivery/edge.h) to those below.
- * They live as long as the host. */
+/* [any] Returns the delivery operations for DELIVERY_MQTT, including the relay's `send`
+ * (mqtt/delivery/edge.h). They live as long as the host. */
 const struct delivery_ops *mqtt_host_relay_ops(const struct mqtt_host *h);
 
 /* The delivery operations for DELIVERY_MQTT. */

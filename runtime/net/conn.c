@@ -19,7 +19,7 @@
 #define READ_LEAST  ((size_t)NET_READ_SIZE / 16 * 15)
 #define READ_MOST   (4 * READ_LEAST)
 #define READ_SOON   INT64_C(100000) /* ns */
-#define READ_SHORT  1024  /* The size of a read while memory is short, so that a turn's reads fit. */
+#define READ_SHORT  1024  /* The bytes per read while memory is short, to keep a turn's input small. */
 #define INPUT_STEP  4096  /* Unfinished input counts toward the memory budget in steps of this size. */
 #define TLS_RECORD  16384 /* bytes of plain text, at most */
 #define IOV_BATCH   64
@@ -41,18 +41,18 @@ static const struct env_pipe_handler pipe_handler = {.readable = on_readable, .w
 
 /* ---- unfinished input ---- */
 
-size_t net_conn_input_charge(const struct net_conn *c)
+size_t net_conn_budgeted_input_bytes(const struct net_conn *c)
 {
     return (c->spill_len + c->sink_at) / INPUT_STEP * INPUT_STEP;
 }
 
-/* Sets one of the two counts of unfinished input, and tells the budget. */
-static void set_input(struct net_conn *c, size_t *count, size_t bytes)
+/* Sets one of the connection's two counts of unfinished input, and updates the memory budget. */
+static void set_unfinished_input_bytes(struct net_conn *c, size_t *count, size_t bytes)
 {
-    const int64_t before = (int64_t)net_conn_input_charge(c);
+    const int64_t before = (int64_t)net_conn_budgeted_input_bytes(c);
     *count = bytes;
     if (c->out.memory != NULL)
-        memory_budget_add(c->out.memory, MEMORY_OUTBOXES, (int64_t)net_conn_input_charge(c) - before);
+        memory_budget_add(c->out.memory, MEMORY_OUTBOXES, (int64_t)net_conn_budgeted_input_bytes(c) - before);
 }
 
 static void enlist(struct net_conn *c, struct net_loop *loop, struct env_pipe *pipe,
@@ -112,7 +112,7 @@ bool net_conn_move_unread(struct net_conn *to, struct net_conn *from, const stru
                           size_t max_pending, slice unread)
 {
     assert(unread.len > 0);
-    /* The bytes may lie in the spill of `from`, which the move frees. */
+    /* `unread` may point into the input buffer of `from`, which the move frees. */
     uint8_t *spill = malloc(unread.len);
     if (spill != NULL)
         memcpy(spill, unread.ptr, unread.len);
@@ -121,7 +121,7 @@ bool net_conn_move_unread(struct net_conn *to, struct net_conn *from, const stru
         return false;
     }
     to->spill = spill;
-    set_input(to, &to->spill_len, unread.len);
+    set_unfinished_input_bytes(to, &to->spill_len, unread.len);
     net_conn_pause(to, to->loop->now);
     return true;
 }
@@ -163,12 +163,12 @@ static void keep(struct net_conn *c, slice in)
     if (in.len == 0) {
         free(c->spill);
         c->spill = NULL;
-        set_input(c, &c->spill_len, 0);
+        set_unfinished_input_bytes(c, &c->spill_len, 0);
         return;
     }
     if (c->spill != NULL && in.ptr >= c->spill && in.ptr < c->spill + c->spill_len) {
         memmove(c->spill, in.ptr, in.len);
-        set_input(c, &c->spill_len, in.len);
+        set_unfinished_input_bytes(c, &c->spill_len, in.len);
         return;
     }
     uint8_t *spill = malloc(in.len);
@@ -179,7 +179,7 @@ static void keep(struct net_conn *c, slice in)
     memcpy(spill, in.ptr, in.len);
     free(c->spill);
     c->spill = spill;
-    set_input(c, &c->spill_len, in.len);
+    set_unfinished_input_bytes(c, &c->spill_len, in.len);
 }
 
 static void fill_sink(struct net_conn *c, slice *in)
@@ -188,7 +188,7 @@ static void fill_sink(struct net_conn *c, slice *in)
     if (n > in->len)
         n = in->len;
     memcpy(c->sink->bytes + c->sink_at, in->ptr, n);
-    set_input(c, &c->sink_at, c->sink_at + n);
+    set_unfinished_input_bytes(c, &c->sink_at, c->sink_at + n);
     *in = slice_from(*in, n);
     if (c->sink_at == c->sink->len)
         c->handler->sunk(c);
@@ -293,7 +293,7 @@ static bool read_once(struct net_conn *c)
     if (c->closing)
         return false;
     if (sinking) {
-        set_input(c, &c->sink_at, c->sink_at + (size_t)n);
+        set_unfinished_input_bytes(c, &c->sink_at, c->sink_at + (size_t)n);
         if (c->sink_at == c->sink->len)
             c->handler->sunk(c);
         return true;
@@ -423,7 +423,7 @@ void net_conn_end_pause(struct net_conn *c)
 void net_conn_sink(struct net_conn *c, struct body *b, size_t at)
 {
     c->sink = b;
-    set_input(c, &c->sink_at, at);
+    set_unfinished_input_bytes(c, &c->sink_at, at);
 }
 
 static void begin_tls(struct net_conn *c, struct net_tls_context *ctx, slice first, const char *server,
@@ -682,7 +682,7 @@ static void begin_waiting_tls(struct net_conn *c)
     uint8_t *first = c->spill;
     size_t len = c->spill_len;
     c->spill = NULL;
-    set_input(c, &c->spill_len, 0);
+    set_unfinished_input_bytes(c, &c->spill_len, 0);
     begin_tls(c, c->tls_next, slice_make(first, len), NULL, NULL);
     free(first);
 }
@@ -875,8 +875,8 @@ void net_conn_close_now(struct net_conn *c, bool reset)
         l->conn_count--;
         free(c->spill);
         c->spill = NULL;
-        set_input(c, &c->spill_len, 0);
-        set_input(c, &c->sink_at, 0);
+        set_unfinished_input_bytes(c, &c->spill_len, 0);
+        set_unfinished_input_bytes(c, &c->sink_at, 0);
         c->handler->closed(c);
         net_conn_gone(l);
     }

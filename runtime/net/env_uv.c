@@ -221,7 +221,7 @@ static int run_borrowed_turn(struct lender *lender)
     return atomic_load(&l->stopping) ? 0 : uv_backend_timeout(&l->uv);
 }
 
-/* Lets connection loops run this worker's turns while it waits (lending.h). Returns false if it has not. */
+/* Lets connection loops run this worker's turns while it waits (lending.h). Returns whether it did. */
 static bool lend_worker_loop(struct real_loop *l)
 {
     if (l->woken_at == 0 && l->lender.last_turn == 0)
@@ -233,7 +233,7 @@ static bool lend_worker_loop(struct real_loop *l)
     if (!lender_should_lend(&l->lender, now))
         return false;
     uv_update_time(&l->uv);
-    lender_wait(&l->lender, uv_backend_fd(&l->uv), uv_backend_timeout(&l->uv));
+    lender_wait_while_lending(&l->lender, uv_backend_fd(&l->uv), uv_backend_timeout(&l->uv));
     uv_update_time(&l->uv);
     return true;
 }
@@ -255,7 +255,7 @@ static void on_turn_end(uv_prepare_t *p)
         uv_idle_start(&l->wake_again, on_wake_again);
 }
 
-/* Runs this connection loop on a worker's thread, while its own thread is stuck in that worker's turn. */
+/* Runs a connection loop on a worker's thread, while the loop's own thread is stuck in that worker's turn. */
 static void run_borrowers_loop(struct borrower *b)
 {
     struct real_loop *l = CONTAINER_OF(b, struct real_loop, borrower);
@@ -266,7 +266,7 @@ static void run_borrowers_loop(struct borrower *b)
 }
 
 /* Ends the turn outside of libuv, where a worker's thread can take over, and then runs that worker's turn. */
-static void end_turn_and_borrow(struct real_loop *l)
+static void end_turn_and_run_worker_turn(struct real_loop *l)
 {
     wakeup_note_awake(&l->wakeup);
     l->may_borrow = true;
@@ -277,7 +277,7 @@ static void end_turn_and_borrow(struct real_loop *l)
     if (worker == NULL)
         return;
     own_connection_loop = NULL;
-    lender_borrow(&worker->lender, &l->borrower);
+    lender_run_or_wake_worker(&worker->lender, &l->borrower);
     own_connection_loop = l;
 }
 
@@ -302,10 +302,10 @@ static void loop_main(void *arg)
     if (l->handler.start != NULL)
         l->handler.start(l->ctx);
     own_connection_loop = l->handler.is_worker ? NULL : l;
-    /* Leaving libuv after each turn costs a hundred instructions, which a loop without JetStream saves. */
+    /* Leaving libuv after each turn costs 100 instructions, so only a loop that wakes workers does it. */
     while (uv_run(&l->uv, l->wakes_workers ? UV_RUN_ONCE : UV_RUN_DEFAULT) != 0) {
         if (l->wakes_workers && !l->stopped)
-            end_turn_and_borrow(l);
+            end_turn_and_run_worker_turn(l);
     }
 }
 
@@ -370,7 +370,7 @@ static int real_loop_new(struct env *e, const struct env_loop_handler *h, void *
 static void real_loop_wake(struct env_loop *l)
 {
     struct real_loop *to = loop_of(l), *self = own_connection_loop;
-    if (self != NULL && to->handler.is_worker && lender_is_open(&to->lender)) {
+    if (self != NULL && to->handler.is_worker && lender_is_likely_borrowable(&to->lender)) {
         if (!self->wakes_workers)
             uv_stop(&self->uv);
         self->wakes_workers = true;

@@ -57,7 +57,7 @@ void lender_record_turn(struct lender *l, int64_t began, int64_t now)
     l->last_turn = now;
 }
 
-/* A lending worker wakes up every LENDING_TICK_MS, so lending must save several wake-ups in that time. */
+/* A worker's thread wakes every LENDING_TICK_MS while it lends its loop, so turns must be more frequent. */
 bool lender_should_lend(const struct lender *l, int64_t now)
 {
     return l->usual_gap < TICK / 4 && l->usual_turn < LENDING_TURN_NS && now - l->last_turn < TICK / 2;
@@ -65,7 +65,7 @@ bool lender_should_lend(const struct lender *l, int64_t now)
 
 /* ---- the worker's thread ---- */
 
-/* Runs until the borrowed turn ends. The caller holds the lock, which is released meanwhile. */
+/* Runs the connection loop until the worker's turn ends. The caller's lock is released meanwhile. */
 static void run_borrowers_loop(struct lender *l)
 {
     struct borrower *b = l->borrower;
@@ -98,7 +98,7 @@ static void take_back(struct lender *l)
     pthread_mutex_unlock(&l->lock);
 }
 
-void lender_wait(struct lender *l, int epoll_fd, int timeout_ms)
+void lender_wait_while_lending(struct lender *l, int epoll_fd, int timeout_ms)
 {
     struct pollfd events = {.fd = epoll_fd, .events = POLLIN};
     int64_t now = lending_now();
@@ -123,7 +123,7 @@ void lender_wait(struct lender *l, int epoll_fd, int timeout_ms)
 static bool take(struct lender *l, struct borrower *b)
 {
     pthread_mutex_lock(&l->lock);
-    bool is_free = lender_is_open(l) && l->borrower == NULL;
+    bool is_free = lender_is_likely_borrowable(l) && l->borrower == NULL;
     if (is_free)
         l->borrower = b;
     pthread_mutex_unlock(&l->lock);
@@ -134,7 +134,7 @@ static void give_back(struct lender *l, struct borrower *b)
 {
     pthread_mutex_lock(&l->lock);
     l->borrower = NULL;
-    if (!lender_is_open(l))
+    if (!lender_is_likely_borrowable(l))
         pthread_cond_broadcast(&l->changed);
     if (b->has_stand_in) {
         atomic_store(&b->is_back, true);
@@ -147,7 +147,7 @@ static void give_back(struct lender *l, struct borrower *b)
 }
 
 /* Runs the worker's turns on this thread. Returns false if the worker's own thread must go on at once. */
-static bool run_turns(struct lender *l)
+static bool run_worker_turns_on_this_thread(struct lender *l)
 {
     for (int turns = 0; turns < TURNS_MAX; turns++) {
         int64_t began = lending_now();
@@ -164,14 +164,14 @@ static bool run_turns(struct lender *l)
     return false;
 }
 
-void lender_borrow(struct lender *l, struct borrower *b)
+void lender_run_or_wake_worker(struct lender *l, struct borrower *b)
 {
     if (!take(l, b)) {
         wakeup_send(l->wakeup);
         return;
     }
     struct blocking_policy *own = blocking_set_policy(NULL);
-    bool may_sleep = run_turns(l);
+    bool may_sleep = run_worker_turns_on_this_thread(l);
     blocking_set_policy(own);
     give_back(l, b);
     if (!may_sleep)

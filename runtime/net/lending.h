@@ -59,20 +59,21 @@ void lender_init(struct lender *, struct wakeup *, int (*run)(struct lender *));
 void lender_destroy(struct lender *);
 /* [the thread that runs the worker's loop] Records a turn that a wake-up has caused. */
 void lender_record_turn(struct lender *, int64_t began, int64_t now);
-/* [the worker's thread] Returns whether the recent turns were frequent and short enough for lender_wait. */
+/* [the worker's thread] Returns whether the recent turns were frequent and short enough for
+ * lender_wait_while_lending. */
 bool lender_should_lend(const struct lender *, int64_t now);
 /* [the worker's thread, between two turns] Lends the loop. Returns when `epoll_fd` has an event, `timeout_ms`
  * have passed
  * (-1: never), a borrowed turn has asked for this thread, or lending no longer pays. */
-void lender_wait(struct lender *, int epoll_fd, int timeout_ms);
+void lender_wait_while_lending(struct lender *, int epoll_fd, int timeout_ms);
 
 /* [any] Returns whether borrowing is likely to succeed. */
-static inline bool lender_is_open(const struct lender *l)
+static inline bool lender_is_likely_borrowable(const struct lender *l)
 {
     return atomic_load_explicit(&l->is_open, memory_order_relaxed);
 }
 /* [the connection loop's thread, between two turns] Runs the worker's turn if its loop is free, and otherwise
  * wakes it. */
-void lender_borrow(struct lender *, struct borrower *);
+void lender_run_or_wake_worker(struct lender *, struct borrower *);
 
 #endif

@@ -65,7 +65,7 @@ static void pause_accepting(struct net_listener *s, int err)
     s->handler.trouble(err, s->sleep_ms, s->ctx);
 }
 
-static void accept_some(struct net_listener *s, int most)
+static void accept_pending_connections(struct net_listener *s, int most)
 {
     for (int i = 0; i < most && s->socket != NULL; i++) {
         struct env_pipe *pipe;
@@ -88,12 +88,12 @@ static void on_acceptable(void *ctx)
 {
     struct net_listener *s = ctx;
     net_enter(&s->group->loops[0]);
-    accept_some(s, ACCEPT_BATCH);
+    accept_pending_connections(s, ACCEPT_BATCH);
 }
 
 void net_listener_accept_waiting(struct net_listener *s)
 {
-    accept_some(s, BACKLOG);
+    accept_pending_connections(s, BACKLOG);
 }
 
 struct net_listener *net_listener_new(struct net_loops *g, const struct net_listener_handler *h, void *ctx)
@@ -105,7 +105,7 @@ struct net_listener *net_listener_new(struct net_loops *g, const struct net_list
     return s;
 }
 
-void net_listener_guard(struct net_listener *s, struct net_guard guard)
+void net_listener_set_guard(struct net_listener *s, struct net_guard guard)
 {
     s->guard = guard;
 }

@@ -21,17 +21,17 @@ struct net_listener_handler {
     bool vital; /* It goes on accepting after clients have taken their share of the descriptors. */
 };
 
-/* Decides whether a new peer reaches `accepted` at all. */
+/* A filter that decides whether a new connection is passed to the `accepted` callback. */
 struct net_guard {
-    /* [the loop that is to own the pipe] Returns false to close the pipe, after `*reply` has been written to
-     * it. NULL admits everybody. */
+    /* [the loop that is to own the pipe] Returns false to refuse the peer: the listener then writes `*reply`
+     * and closes the pipe. If this field is NULL, all peers are admitted. */
     bool (*admits)(const struct net_guard *, struct net_loop *, struct env_pipe *, slice *reply);
     void *ctx;
     unsigned kind; /* A number by which the guard's owner tells its ports apart. */
 };
 
 /* [before it is opened] Gives the listener a copy of the guard. */
-void net_listener_guard(struct net_listener *s, struct net_guard guard);
+void net_listener_set_guard(struct net_listener *s, struct net_guard guard);
 struct net_listener *net_listener_new(struct net_loops *g, const struct net_listener_handler *h, void *ctx);
 /* [first loop] Listen: 0 or -errno. *bound is the real address, with the port that the system chose for port
  * 0. */
@@ -39,7 +39,7 @@ int net_listener_open(struct net_listener *s, const struct env_addr *addr, struc
 /* [first loop] Looks `host` up, and listens there. Returns the port, which the system chooses for 0, or
  * -errno. */
 int net_listener_open_host(struct net_listener *s, struct env *env, const char *host, uint16_t port);
-/* [first loop] Accepts the connections that wait now. */
+/* [first loop] Accepts the connections that are in the kernel's backlog now. */
 void net_listener_accept_waiting(struct net_listener *s);
 /* [first loop] Stop listening. Connections on their way to a loop are still handed over. false: it was
  * closed. */

@@ -344,7 +344,7 @@ static void loop_close(struct net_loop *l)
 struct net_loops *net_loops_new(struct env *env, const struct net_loops_config *config, int *err)
 {
     size_t size = sizeof(struct net_loops) + config->count * sizeof(struct net_loop);
-    struct net_loops *g = must_aligned(alignof(struct net_loops), size); /* readers fill cache lines */
+    struct net_loops *g = must_aligned_alloc(alignof(struct net_loops), size); /* readers fill cache lines */
     memset(g, 0, size);
     g->env = env;
     g->config = *config;

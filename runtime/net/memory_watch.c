@@ -51,7 +51,7 @@ static size_t output_bytes_of(struct net_conn *c)
 
 static size_t backlog_of(const struct memory_watch *w, struct net_conn *c)
 {
-    return output_bytes_of(c) + (w->is_link(c) ? 0 : net_conn_input_charge(c));
+    return output_bytes_of(c) + (w->is_link(c) ? 0 : net_conn_budgeted_input_bytes(c));
 }
 
 static void find_largest(struct net_loop *l, void *ctx)

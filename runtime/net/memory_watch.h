@@ -23,12 +23,12 @@ struct memory_watch {
     _Atomic int64_t excess; /* The bytes that the round still has to free. */
 };
 
-/* [any] Starts a zeroed watch before the loops have a connection, if their env has a budget. The watch must
- * stay until the loops are freed. It closes no connection for its input for which `is_link` returns true. */
+/* [any] Starts a zeroed watch, if the env has a memory budget. Call it before any connection exists, and keep
+ * the watch until the loops are freed. Input never closes a connection for which `is_link` is true. */
 void memory_watch_start(struct memory_watch *, struct net_loops *, struct log *,
                         bool (*is_link)(const struct net_conn *));
 
 /* [its loop] Returns the bytes of a connection's unfinished input that count toward the budget. */
-size_t net_conn_input_charge(const struct net_conn *);
+size_t net_conn_budgeted_input_bytes(const struct net_conn *);
 
 #endif

@@ -107,7 +107,7 @@ static struct net_tls *session_new(struct net_conn *c, struct net_tls_context *c
     t->ctx = ctx = net_tls_newest(ctx);
     t->ssl = SSL_new(ctx->ssl);
     BIO *bio = BIO_new(ctx->bio);
-    t->first = first.len > 0 ? (uint8_t *)must_text(first.ptr, first.len) : NULL;
+    t->first = first.len > 0 ? (uint8_t *)must_copy_as_string(first.ptr, first.len) : NULL;
     t->server = server != NULL ? must_strdup(server) : NULL;
     if (t->ssl == NULL || bio == NULL || (server != NULL && !ask_for(t->ssl, server))) {
         BIO_free(bio);

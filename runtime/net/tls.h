@@ -83,10 +83,10 @@ bool net_tls_peer_pin(const struct net_tls *t, char hex[65]);
 /* Returns whether the newest settings of `ctx` have no pins, or the key of the peer of `t`, which may be
  * NULL. */
 bool net_tls_is_pinned(struct net_tls_context *ctx, const struct net_tls *t);
-/* Returns false if the peer's certificate was verified, and the newest settings of `ctx` no longer trust its
- * certificate authority. Both may be NULL. It checks signatures only after such a loss, and fails on
- * allocation failure. */
-bool net_tls_is_trusted(struct net_tls_context *ctx, const struct net_tls *t);
+/* Returns false if the peer's certificate was verified, but the newest settings of `ctx` no longer trust its
+ * certificate authority. `ctx` and `t` may be NULL. Signatures are checked only if an authority was removed;
+ * an allocation failure then returns false. */
+bool net_tls_peer_is_still_trusted(struct net_tls_context *ctx, const struct net_tls *t);
 #define NET_TLS_DISTRUSTED "the authority of its certificate is no longer in ca_file"
 /* Writes the pin of a certificate in DER, and the hash of all of it in the same form. Returns false if it
  * cannot be read. */

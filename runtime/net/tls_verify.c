@@ -494,7 +494,8 @@ static bool has_authority(const struct net_tls_context *ctx, const uint8_t diges
                                                sizeof *ctx->authorities, compare_digests) != NULL;
 }
 
-static bool keeps_all_authorities(const struct net_tls_context *before, const struct net_tls_context *now)
+static bool has_all_former_authorities(const struct net_tls_context *before,
+                                       const struct net_tls_context *now)
 {
     bool keeps = before->of_system == now->of_system;
     for (size_t i = 0; keeps && i < before->authority_count; i++)
@@ -502,8 +503,8 @@ static bool keeps_all_authorities(const struct net_tls_context *before, const st
     return keeps;
 }
 
-/* Returns whether the new settings have the verified chain's authority. A resumed session has no chain. */
-static bool keeps_authority_of(const struct net_tls *t, const struct net_tls_context *now)
+/* Returns whether `now` still has the CA of the peer's verified chain. A resumed session has no chain. */
+static bool has_authority_of_peer_chain(const struct net_tls *t, const struct net_tls_context *now)
 {
     const STACK_OF(X509) *chain = SSL_get0_verified_chain(t->ssl);
     uint8_t digest[SHA256_DIGEST_LENGTH];
@@ -512,8 +513,8 @@ static bool keeps_authority_of(const struct net_tls *t, const struct net_tls_con
            has_authority(now, digest);
 }
 
-/* Dates do not count, because a connection outlasts its certificate. */
-static bool has_chain_to(const struct net_tls *t, struct net_tls_context *now)
+/* Validity dates are ignored, because an open connection may outlast its certificate. */
+static bool peer_has_chain_to_trusted_ca(const struct net_tls *t, struct net_tls_context *now)
 {
     struct net_tls renewed = {.ctx = now};
     X509_STORE_CTX *store = X509_STORE_CTX_new();
@@ -535,18 +536,19 @@ static bool has_chain_to(const struct net_tls *t, struct net_tls_context *now)
     return found;
 }
 
-static bool verifies_peer_of(const struct net_tls_context *ctx, const struct net_tls *t)
+static bool must_verify_peer_certificate(const struct net_tls_context *ctx, const struct net_tls *t)
 {
     return t->server != NULL ? !ctx->insecure : (SSL_CTX_get_verify_mode(ctx->ssl) & SSL_VERIFY_PEER) != 0;
 }
 
-bool net_tls_is_trusted(struct net_tls_context *ctx, const struct net_tls *t)
+bool net_tls_peer_is_still_trusted(struct net_tls_context *ctx, const struct net_tls *t)
 {
     if (ctx == NULL || t == NULL || !t->ready)
         return true;
     struct net_tls_context *now = net_tls_newest(ctx);
-    bool trusted = now == t->ctx || !verifies_peer_of(t->ctx, t) || !verifies_peer_of(now, t) ||
-                   keeps_all_authorities(t->ctx, now) || keeps_authority_of(t, now) || has_chain_to(t, now);
+    bool trusted = now == t->ctx || !must_verify_peer_certificate(t->ctx, t) ||
+                   !must_verify_peer_certificate(now, t) || has_all_former_authorities(t->ctx, now) ||
+                   has_authority_of_peer_chain(t, now) || peer_has_chain_to_trusted_ca(t, now);
     net_tls_context_drop(now);
     return trusted;
 }

@@ -9,7 +9,7 @@ static bool may_campaign(struct raft *r)
     }
     /* Who has not processed what is committed could lead with a state that is behind. */
     if (r->observer || r->learner || r->paused || r->processed < r->commit) {
-        /* A chosen successor tries again before the other followers campaign. */
+        /* The successor named in a leader transfer campaigns again before the other followers do. */
         raft_election_in(r, r->transfer_pending ? RAFT_CAMPAIGN_MIN : RAFT_ELECTION_MIN / 4);
         return false;
     }

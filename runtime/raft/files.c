@@ -843,8 +843,8 @@ int raft_files_save_snapshot(struct raft_files *f, const struct raft_snapshot_fi
     return rc;
 }
 
-int raft_files_journal_snapshot(const struct raft_files *f, struct storage_port *port,
-                                const struct raft_snapshot_file *s)
+int raft_files_write_snapshot_via_journal(const struct raft_files *f, struct storage_port *port,
+                                          const struct raft_snapshot_file *s)
 {
     char path[DISK_PATH_MAX];
     struct raft_snapshot_draft d;

@@ -127,10 +127,9 @@ int raft_files_load_snapshot(struct raft_files *f, uint64_t most, struct raft_sn
 /* Written and synced; older ones are removed with raft_files_drop_snapshots. */
 int raft_files_save_snapshot(struct raft_files *f, const struct raft_snapshot_file *s);
 /* Hands the file to the storage as an edit. It is durable only after that storage's next group commit. */
-int raft_files_journal_snapshot(const struct raft_files *f, struct storage_port *port,
-                                const struct raft_snapshot_file *s);
-/* Saving in two steps: the bytes of the file (free them), and [any one thread, beside the owner] the disk.
- */
+int raft_files_write_snapshot_via_journal(const struct raft_files *f, struct storage_port *port,
+                                          const struct raft_snapshot_file *s);
+/* The encoded bytes of a snapshot file, which the caller frees. Another thread may write them to disk. */
 struct raft_snapshot_draft {
     uint64_t term, index;
     uint8_t *bytes;

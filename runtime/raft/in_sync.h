@@ -7,6 +7,6 @@
 
 /* Returns the last time at which the member's log matched a leader's live append, or at which it handed its
  * leadership over. Returns 0 if neither has happened since it started. */
-int64_t raft_in_sync_at(const struct raft *);
+int64_t raft_last_in_sync_time(const struct raft *);
 
 #endif

@@ -32,7 +32,8 @@ size_t raft_batches(const struct raft_entry *entries, size_t count)
     return batches;
 }
 
-struct raft_msg raft_next_append(const struct raft *r, const struct raft_entry *entries, size_t count)
+struct raft_msg raft_make_next_append_message(const struct raft *r, const struct raft_entry *entries,
+                                              size_t count)
 {
     struct raft_pos end = raft_end(r);
     return (struct raft_msg){.type = RAFT_MSG_APPEND,
@@ -50,7 +51,7 @@ struct raft_msg raft_next_append(const struct raft *r, const struct raft_entry *
 uint64_t raft_append_own(struct raft *r, const struct raft_entry *entries, size_t count)
 {
     struct raft_pos end = raft_end(r);
-    struct raft_msg msg = raft_next_append(r, entries, count);
+    struct raft_msg msg = raft_make_next_append_message(r, entries, count);
     struct raft_effect *f = raft_emit(r, RAFT_DO_APPEND);
     f->index = end.index + 1;
     f->msg = msg;
@@ -66,7 +67,7 @@ uint64_t raft_append_own(struct raft *r, const struct raft_entry *entries, size_
     raft_want_promise(r);
     r->heartbeat_at = raft_beat_before(r->now + RAFT_HEARTBEAT);
     if (r->must_sync == r->log.last)
-        raft_stop_deferring(r);
+        raft_stop_deferring_fsyncs(r);
     return r->log.last;
 }
 
@@ -194,12 +195,12 @@ void raft_try_commit(struct raft *r)
         return;
     if (raft_map_term(&r->log, n) != r->term && !RAFT_BUG(RAFT_BUG_COMMIT_OLD_TERM))
         return;
-    raft_stop_deferring(r); /* A member's receipts lag, so commits wait for fsyncs. */
+    raft_stop_deferring_fsyncs(r); /* This commit has needed fsyncs, so stop deferring them. */
     raft_lead_commit(r, n);
 }
 
-/* The next append carries the commit, so a leader that expects one soon saves the heartbeat. It expects one
- * if its previous commit is recent. Followers learn at once of an entry that had to be synced. */
+/* Followers learn the commit index from the next append, so a leader that has committed recently sends no
+ * extra heartbeat. The commit of an entry that had to be synced is announced at once. */
 void raft_lead_commit(struct raft *r, uint64_t index)
 {
     const bool may_wait = r->cfg.announces_late && r->now < r->busy_until && r->commit >= r->must_sync;

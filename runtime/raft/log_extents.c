@@ -5,7 +5,7 @@
 
 /* The largest buffer, in bytes, that log_extents_clear keeps for reuse. */
 #define KEPT_BUFFER_MAX 512
-/* An extent of this length is followed by another one instead of growing, which would copy it. */
+/* An extent that reaches this length stops growing, to avoid a copy. A new extent follows it. */
 #define LONG_EXTENT ((size_t)16 << 10)
 #define NEXT_EXTENT ((size_t)64 << 10) /* The least capacity of the extent that follows a long extent. */
 
@@ -47,8 +47,8 @@ static struct log_extent *push(struct log_extents *r, struct storage_file *file,
     return extent;
 }
 
-struct byte_buf *log_extents_tail(struct log_extents *r, struct storage_file *file, uint32_t block,
-                                  uint64_t at, size_t size)
+struct byte_buf *log_extents_buffer_for_append(struct log_extents *r, struct storage_file *file,
+                                               uint32_t block, uint64_t at, size_t size)
 {
     struct log_extent *extent = find(r, block);
     assert(extent == NULL || extent->at + extent->bytes.len == at);
@@ -71,7 +71,8 @@ static void remove_extent(struct log_extents *r, struct log_extent *extent)
     *last = (struct log_extent){0};
 }
 
-int log_extents_cut(struct log_extents *r, struct storage_file *file, uint32_t block, uint64_t size)
+int log_extents_record_truncation(struct log_extents *r, struct storage_file *file, uint32_t block,
+                                  uint64_t size)
 {
     struct log_extent *extent;
     while ((extent = find(r, block)) != NULL && extent->at > size)
@@ -96,7 +97,7 @@ bool log_extents_move(struct log_extents *to, struct log_extents *from)
     return true;
 }
 
-void log_extents_drop(struct log_extents *r, uint32_t block)
+void log_extents_remove_for_block(struct log_extents *r, uint32_t block)
 {
     for (struct log_extent *extent; (extent = find(r, block)) != NULL;)
         remove_extent(r, extent);

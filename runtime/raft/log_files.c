@@ -206,7 +206,8 @@ static int file_append(struct raft_log *base, slice body, int64_t wall_ns)
     b = last_block(l);
     /* The record is encoded in the buffer that the journal will get. */
     struct byte_buf *extent =
-        l->port != NULL ? log_extents_tail(&l->fresh, b->file, b->number, b->size, (size_t)size) : NULL;
+        l->port != NULL ? log_extents_buffer_for_append(&l->fresh, b->file, b->number, b->size, (size_t)size)
+                        : NULL;
     uint8_t *rec = l->port == NULL  ? scratch(l, (size_t)size)
                    : extent != NULL ? extent->ptr + extent->len
                                     : NULL;
@@ -271,7 +272,7 @@ int log_remove_block(struct file_log *l, size_t i)
         rc = l->edits->error;
     if (rc != 0)
         return rc;
-    log_extents_drop(&l->fresh, number);
+    log_extents_remove_for_block(&l->fresh, number);
     if (l->blocks[i].file != NULL)
         storage_file_removed(l->blocks[i].file);
     memmove(l->blocks + i, l->blocks + i + 1, (l->block_count - i - 1) * sizeof *l->blocks);
@@ -291,7 +292,7 @@ int log_cut_tail(struct file_log *l, uint64_t size)
     if (rc == 0 && l->port != NULL)
         rc = know_tail(l);
     if (rc == 0 && l->port != NULL)
-        rc = log_extents_cut(&l->fresh, b->file, b->number, size);
+        rc = log_extents_record_truncation(&l->fresh, b->file, b->number, size);
     if (rc == 0) {
         b->size = size;
         b->dirty = true;
@@ -568,7 +569,7 @@ int raft_log_open_files(const struct raft_log_files *config, struct raft_log **o
     l->block_size = config->block_size;
     l->journaled = config->port != NULL;
     l->dir = must_printf("%s/msgs", config->dir);
-    l->group = must_text(config->group.ptr, config->group.len);
+    l->group = must_copy_as_string(config->group.ptr, config->group.len);
     l->folder = must_strdup(config->dir);
     raft_log_keyring_new(config->keys, config->group, &l->keyring);
     l->next_number = 1;

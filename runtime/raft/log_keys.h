@@ -33,8 +33,8 @@ int raft_log_keyring_convert(const struct raft_log_keyring *k, struct disk *disk
 /* Makes the key of a new block. If that is encrypted, `file` gets the bytes of the key's file. */
 int raft_log_keyring_make(const struct raft_log_keyring *k, uint32_t block, struct raft_block_key *out,
                           uint8_t file[CRYPT_KEY_FILE_MAX]);
-/* Appends a new key's file, and the text sealed under that key. The keyring must have a key. Returns false on
- * allocation failure. */
+/* Appends to `out` the key file of a new key, and then `plain` encrypted under that key. The keyring must
+ * have a key. Returns false on allocation failure. */
 bool raft_log_keyring_seal(const struct raft_log_keyring *k, slice plain, struct byte_buf *out);
 /* Decrypts what raft_log_keyring_seal has written and appends the text. Sets *has_old_key if that needed the
  * previous key. After false, out->failed tells an allocation failure from a wrong key. */

@@ -215,7 +215,7 @@ static void do_promise(struct raft_node *n, const struct raft_effect *f)
     }
     n->asked.forgot_log = f->on;
     n->sync_log = true;
-    raft_node_ask_for_promise(n, f->op);
+    raft_node_request_promise_sync(n, f->op);
 }
 
 static bool handed_up(const struct raft_entry *e)
@@ -539,7 +539,7 @@ enum raft_rc raft_node_event(struct raft_node *n, const struct raft_event *e, ui
     enum raft_rc rc = lacks_space ? step_without_entries(n, *e) : step(n, e, index);
     n->defers_sync = false;
     if (n->op > 0 && (e->type == RAFT_EV_TICK || raft_is_holding(n->raft)))
-        raft_node_ask_for_promise(n, n->op);
+        raft_node_request_promise_sync(n, n->op);
     settle(n);
     return rc;
 }
@@ -586,7 +586,7 @@ bool raft_node_shared_message(struct raft_node *n, int64_t now, slice subject, s
 void raft_node_tick(struct raft_node *n, int64_t now, int64_t wall)
 {
     n->wall = wall;
-    raft_node_notify(n, &(struct raft_event){.type = RAFT_EV_TICK, .now = now});
+    raft_node_step_ignoring_result(n, &(struct raft_event){.type = RAFT_EV_TICK, .now = now});
 }
 
 void raft_node_applied(struct raft_node *n, int64_t now, uint64_t processed, uint64_t applied)
@@ -668,7 +668,7 @@ static int load_snapshot(struct raft_node *n, const struct raft_node_config *c, 
         stored->snapshot_term = s.term;
         stored->snapshot_index = s.index;
         stored->peers = s.peers;
-        /* The snapshot gets the current key, because the next start may lack the previous one. */
+        /* The snapshot is saved under the current key, because the next start may lack the previous key. */
         rc = s.is_outdated ? raft_files_save_snapshot(&n->files, &s) : 0;
         free(s.bytes);
     } else if (rc == -EBADMSG) {
@@ -869,7 +869,7 @@ void raft_node_adopt(struct raft_node *n, void *ctx, int64_t wall)
 void raft_node_start(struct raft_node *n, int64_t now)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
-    raft_node_notify(n, &(struct raft_event){.type = RAFT_EV_START, .now = now});
+    raft_node_step_ignoring_result(n, &(struct raft_event){.type = RAFT_EV_START, .now = now});
     raft_node_sync(n, now);
 }
 

@@ -36,7 +36,8 @@ struct raft_host {
     void (*note)(void *ctx, const struct raft_effect *note);
     void (*arm)(void *ctx, int64_t deadline);
     void (*want_sync)(void *ctx);
-    /* Optional: the host calls raft_node_sync_due within RAFT_SYNC_DEFERRAL. Without it, no sync is deferred.
+    /* Optional: the host calls raft_node_end_sync_deferral within RAFT_SYNC_DEFERRAL. Without it, no sync is
+     * deferred.
      */
     void (*defer_sync)(void *ctx);
     void (*stored)(void *ctx, uint64_t index, const struct raft_append *ae); /* optional: for watching */
@@ -66,7 +67,7 @@ struct raft_node_config {
 };
 
 /* Ends the deferral of a sync, and calls `want_sync` unless another sync has covered the entries. */
-void raft_node_sync_due(struct raft_node *n, int64_t now);
+void raft_node_end_sync_deferral(struct raft_node *n, int64_t now);
 
 /* Open the files and load. 0 or -errno; -ENOENT: no peers are known. */
 int raft_node_open(const struct raft_node_config *config, int64_t now, int64_t wall, struct raft_node **out);
@@ -100,7 +101,7 @@ bool raft_node_time_of(struct raft_node *n, uint64_t index, int64_t *wall);
 enum raft_rc raft_node_event(struct raft_node *n, const struct raft_event *e, uint64_t *index);
 /* Passes an event whose refusal needs no handling, because it no longer applies, or because the caller
  * repeats it until it has had its effect. The host learns of a failed write in any case. */
-static inline void raft_node_notify(struct raft_node *n, const struct raft_event *e)
+static inline void raft_node_step_ignoring_result(struct raft_node *n, const struct raft_event *e)
 {
     (void)raft_node_event(n, e, NULL);
 }
@@ -116,8 +117,8 @@ bool raft_node_sync_begin(struct raft_node *n);
 void raft_node_sync_run(struct raft_node *n);
 void raft_node_sync_end(struct raft_node *n, int64_t now);
 
-/* With a port this takes the place of raft_node_sync_run: the storage does it, and `done` is called on the
- * port's thread, for end. */
+/* Replaces raft_node_sync_run if the node has a storage port. The storage syncs, and then calls `done` on the
+ * port's thread, where the host calls raft_node_sync_end. */
 void raft_node_sync_submit(struct raft_node *n, void (*done)(void *ctx), void *ctx);
 /* Adds what was asked for since then to that sync, if the storage has not begun it. Returns true if it has
  * done so; the host then owes no other sync. */

@@ -54,7 +54,7 @@ static void step_first(struct raft_node *n, const struct raft_ahead *a)
     const struct raft_event e = {
         .type = RAFT_EV_MESSAGE, .now = n->now, .to = first->to, .reply = first->reply, .msg = &msg};
     if (raft_wire_decode(e.to, slice_make(first->body, first->len), &n->entries, &msg))
-        raft_node_notify(n, &e);
+        raft_node_step_ignoring_result(n, &e);
 }
 
 static void step_reached(struct raft_node *n, struct raft_status *s)

@@ -55,9 +55,10 @@ int raft_node_reopen(struct raft_node **node, int64_t now, int64_t wall, uint64_
     *node = n;
     n->host.note(n->ctx, &(struct raft_effect){.type = RAFT_DO_NOTIFY, .note = RAFT_NOTE_REOPENED});
     if (s.paused)
-        raft_node_notify(n, &(struct raft_event){.type = RAFT_EV_PAUSE, .now = now});
+        raft_node_step_ignoring_result(n, &(struct raft_event){.type = RAFT_EV_PAUSE, .now = now});
     raft_node_start(n, now);
     if (online)
-        raft_node_notify(n, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = now, .on = true});
+        raft_node_step_ignoring_result(n,
+                                       &(struct raft_event){.type = RAFT_EV_NETWORK, .now = now, .on = true});
     return 0;
 }

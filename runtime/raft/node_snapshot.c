@@ -38,10 +38,10 @@ void raft_node_void_drafts(struct raft_node *n)
     n->saving.is_void = true;
 }
 
-/* Returns true if the snapshot can share the fsyncs of the server's stop. Its log then stays until the next
- * start, because a block may go only after the fsync of the snapshot's own file. A start reads that log, so
- * it has to be short. The meta group is read before the journal's replay. */
-static bool can_share_fsyncs_of_stop(const struct raft_node *n, slice state)
+/* Returns true if the snapshot's fsync can be left to the server's stop. The log then stays uncompacted until
+ * the next start, which reads it, so it has to be short. The meta group is excluded, because a start reads it
+ * before replaying the journal. */
+static bool can_defer_snapshot_fsync_to_stop(const struct raft_node *n, slice state)
 {
     return n->port != NULL && storage_is_stopping(n->port) && n->config.raft.managed && !n->volatile_log &&
            !storage_is_scarce(storage_of(n->port)) && state.len <= SMALL_BYTES &&
@@ -56,8 +56,8 @@ enum raft_rc raft_node_snapshot(struct raft_node *n, int64_t now, slice state, b
     if (rc != RAFT_OK)
         return rc;
     /* A failed snapshot does not put the node into its error state, because the log still has all entries. */
-    const bool is_shared = can_share_fsyncs_of_stop(n, state);
-    if ((is_shared ? raft_files_journal_snapshot(&n->files, n->port, &s)
+    const bool is_shared = can_defer_snapshot_fsync_to_stop(n, state);
+    if ((is_shared ? raft_files_write_snapshot_via_journal(&n->files, n->port, &s)
                    : raft_files_save_snapshot(&n->files, &s)) != 0)
         return RAFT_WRITE_ERROR;
     raft_node_void_drafts(n);

@@ -13,7 +13,7 @@ void raft_node_ask_for_sync(struct raft_node *n, uint64_t op)
         n->op = op;
     if (n->told_sync || n->defers_sync)
         return;
-    /* The deferral of the sync does not count as a lag of the disk, up to RAFT_SYNC_DEFERRAL. */
+    /* The time for which the sync was deferred, up to RAFT_SYNC_DEFERRAL, does not count as disk latency. */
     if (n->is_deferred && n->has_unsynced)
         n->unsynced_since =
             n->now - n->unsynced_since < RAFT_SYNC_DEFERRAL ? n->now : n->unsynced_since + RAFT_SYNC_DEFERRAL;
@@ -22,7 +22,7 @@ void raft_node_ask_for_sync(struct raft_node *n, uint64_t op)
     n->host.want_sync(n->ctx);
 }
 
-void raft_node_ask_for_promise(struct raft_node *n, uint64_t op)
+void raft_node_request_promise_sync(struct raft_node *n, uint64_t op)
 {
     if (n->told_sync || n->host.defer_sync == NULL || !n->sync_was_quick || !raft_may_defer_sync(n->raft) ||
         !raft_node_is_firm(n)) {
@@ -36,7 +36,7 @@ void raft_node_ask_for_promise(struct raft_node *n, uint64_t op)
     n->is_deferred = true;
 }
 
-void raft_node_sync_due(struct raft_node *n, int64_t now)
+void raft_node_end_sync_deferral(struct raft_node *n, int64_t now)
 {
     n->now = now;
     if (n->is_deferred)
@@ -207,7 +207,7 @@ void raft_node_sync_end(struct raft_node *n, int64_t now)
         n->error = n->sync.rc;
         e.type = RAFT_EV_DISK_FAILED;
     }
-    raft_node_notify(n, &e);
+    raft_node_step_ignoring_result(n, &e);
 }
 
 static void note_done(void *ctx)

@@ -241,7 +241,7 @@ static enum raft_rc propose(struct raft *r, const struct raft_event *e, struct r
     enum raft_rc rc = raft_propose(r, e->term, e->entries, e->count, &u->index);
     if (rc == RAFT_OK && e->must_sync) {
         r->must_sync = r->log.last;
-        raft_stop_deferring(r);
+        raft_stop_deferring_fsyncs(r);
     }
     return rc;
 }
@@ -323,7 +323,7 @@ static enum raft_rc dispatch(struct raft *r, const struct raft_event *e, struct 
         return RAFT_OK;
     case RAFT_EV_COMMIT_WRITTEN:
         r->cfg.commits_written = e->on;
-        raft_stop_deferring(r);
+        raft_stop_deferring_fsyncs(r);
         return RAFT_OK;
     case RAFT_EV_ANNOUNCE_LATE:
         r->cfg.announces_late = e->on;

@@ -367,8 +367,7 @@ struct raft_config {
     bool volatile_log;     /* the log lives in memory: nothing is promised beyond a restart */
     bool sends_receipts;   /* a follower reports each entry before its fsync, too; see receipts.c */
     bool commits_written;  /* an entry also commits when every member has written it; see receipts.c */
-    bool announces_late;   /* no follower waits for commits, so a busy leader announces each with its next
-                              append */
+    bool announces_late;   /* If set, a busy leader announces a commit only with its next append. */
     uint64_t restart_term; /* the Unix time in ms, or 0; see rollback.c */
     /* 0, or under a memory limit the bytes that replace RAFT_CATCHUP_WINDOW. A follower then reports only
      * durable progress, because it keeps the rest in memory. */
@@ -434,8 +433,8 @@ void raft_get_status(const struct raft *r, struct raft_status *out);
 const struct raft_assignment *raft_get_assignment(const struct raft *r);
 /* Returns true while a message or a decision waits for RAFT_EV_DURABLE. */
 bool raft_is_holding(const struct raft *r);
-/* Returns true if receipts commit the entries, so that the fsync of the log may begin RAFT_SYNC_DEFERRAL
- * later. */
+/* Returns true if entries commit without waiting for fsyncs (receipts.c), so that the log's fsync may begin
+ * RAFT_SYNC_DEFERRAL later. */
 bool raft_may_defer_sync(const struct raft *r);
 
 struct raft_peer_status {

@@ -123,7 +123,8 @@ struct raft {
     struct raft_addr voted_to; /* the inbox that our last vote went to */
     raft_id leader;
     bool had_leader;
-    int64_t leap_waits_until;  /* See raft_defers_vote. It is 0 until a vote is deferred under this leader. */
+    int64_t leap_waits_until;  /* See raft_should_defer_vote. It is 0 until a vote is deferred under this
+                                  leader. */
     uint64_t followed_through; /* it has had no leader in a later term; UINT64_MAX: unknown */
     uint64_t led_in;           /* its term as the last leader that this process has known, or 0 */
     bool own_vote;             /* candidate: our own vote is on the disk */
@@ -131,7 +132,7 @@ struct raft {
     uint32_t double_votes;     /* only ever moved by a deliberate bug */
     bool started, online, write_error, no_resources;
     bool retired;       /* it is an observer only because it has committed its own removal */
-    int64_t in_sync_at; /* see raft_in_sync_at */
+    int64_t in_sync_at; /* see raft_last_in_sync_time */
     bool observer, learner, initializing, preferred, paused, overrun, transfer_pending;
     bool campaign_on_resume;
     bool yields; /* see RAFT_EV_YIELD */
@@ -319,8 +320,9 @@ bool raft_streaming(const struct raft *r);
 enum raft_rc raft_propose(struct raft *r, uint64_t term, const struct raft_entry *entries, size_t count,
                           uint64_t *index);
 size_t raft_batches(const struct raft_entry *entries, size_t count);
-/* Returns the leader's message with the entries that follow its log. */
-struct raft_msg raft_next_append(const struct raft *r, const struct raft_entry *entries, size_t count);
+/* Returns the leader's append message that adds `entries` at the end of its log. */
+struct raft_msg raft_make_next_append_message(const struct raft *r, const struct raft_entry *entries,
+                                              size_t count);
 uint64_t raft_append_own(struct raft *r, const struct raft_entry *entries, size_t count);
 void raft_append_peer_state(struct raft *r, uint32_t size);
 void raft_heartbeat(struct raft *r);
@@ -376,7 +378,7 @@ enum raft_rc raft_hand_over(struct raft *r, const struct raft_peers *to);
 enum raft_rc raft_step_down(struct raft *r, raft_id preferred, const struct raft_peers *online);
 void raft_transfer_and_leave(struct raft *r);
 /* Makes a closing leader name its successor, in an entry that it sends but does not store. */
-void raft_transfer_without_storing(struct raft *r);
+void raft_send_unlogged_leader_transfer(struct raft *r);
 void raft_take_transfer(struct raft *r, raft_id to);
 
 /* ---- doubt.c */
@@ -432,7 +434,7 @@ void raft_send_receipt(struct raft *r, struct raft_addr leader, uint64_t index);
 void raft_recv_receipt(struct raft *r, const struct raft_append_response *receipt, bool own_is_firm);
 /* Records the time of the entry that the leader is about to append. */
 /* Leader: ends the deferral of fsyncs, because a commit waits for them. */
-void raft_stop_deferring(struct raft *r);
+void raft_stop_deferring_fsyncs(struct raft *r);
 void raft_record_append_time(struct raft *r);
 
 #endif

@@ -39,7 +39,7 @@ bool raft_may_defer_sync(const struct raft *r)
     return r->deferring_term == r->term && r->leader != 0 && may_be_firm(r) && !r->catchup.active;
 }
 
-void raft_stop_deferring(struct raft *r)
+void raft_stop_deferring_fsyncs(struct raft *r)
 {
     if (r->role != RAFT_LEADER || r->deferring_term != r->term)
         return;
@@ -105,7 +105,7 @@ void raft_recv_receipt(struct raft *r, const struct raft_append_response *receip
     if (p == NULL || !r->leading || receipt->term != r->term || receipt->index > r->log.last)
         return;
     if (!receipt->firm || !own_is_firm || !may_be_firm(r))
-        raft_stop_deferring(r);
+        raft_stop_deferring_fsyncs(r);
     if (receipt->firm && receipt->index > p->firm && may_be_firm(r)) {
         p->firm = receipt->index;
         if (own_is_firm)

@@ -9,7 +9,7 @@ static void success(struct raft *r, struct raft_peer *p, const struct raft_appen
     if (a->index > p->match) {
         p->match = a->index;
         if (a->index > p->firm)
-            raft_stop_deferring(r);
+            raft_stop_deferring_fsyncs(r);
         raft_try_commit(r);
     }
 }

@@ -96,7 +96,8 @@ void raft_recv_vote_request(struct raft *r, const struct raft_vote_request *q, s
     if (may_vote && r->initializing && !raft_forgot(r))
         empty = false;
     /* A candidate of our own term is no follower any more: it voted for itself, so may_vote is false. */
-    if (may_vote && r->role == RAFT_FOLLOWER && log_is_enough(r, q) && !raft_defers_vote(r, q->last_term)) {
+    if (may_vote && r->role == RAFT_FOLLOWER && log_is_enough(r, q) &&
+        !raft_should_defer_vote(r, q->last_term)) {
         if (r->vote != q->candidate) {
             r->vote = q->candidate;
             r->state_dirty = true;

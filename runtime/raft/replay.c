@@ -9,8 +9,8 @@
 struct replay {
     struct raft_files *files;
     struct seqset touched; /* The numbers of the blocks that the replay has written. */
-    /* The journal's last extent has appended to this block, up to this size. `open_block` is 0 if that extent
-     * is a cut. */
+    /* The block to which the journal's last extent has appended, and its size afterwards. `open_block` is 0
+     * if that extent is a truncation. */
     uint32_t open_block;
     uint64_t open_end;
 };
@@ -33,7 +33,7 @@ static int find_open_end(void *ctx, const struct journal_entry *e)
 
 /* Truncates the block at the entry's offset, and writes the entry's bytes. The open block is not touched
  * beyond the journal's end, because a kill during the replay must not lose those entries either. */
-static int put_extent(struct replay *r, const struct journal_entry *e)
+static int replay_extent_into_block(struct replay *r, const struct journal_entry *e)
 {
     bool is_open = e->block == r->open_block;
     uint64_t room = !is_open ? UINT64_MAX : r->open_end > e->offset ? r->open_end - e->offset : 0;
@@ -65,7 +65,7 @@ static int put_extent(struct replay *r, const struct journal_entry *e)
 static int put_entry(void *ctx, const struct journal_entry *e)
 {
     struct replay *r = ctx;
-    return e->block == 0 ? raft_files_put_told(r->files, e->bytes) : put_extent(r, e);
+    return e->block == 0 ? raft_files_put_told(r->files, e->bytes) : replay_extent_into_block(r, e);
 }
 
 /* Makes the replayed blocks durable. The page cache may hold bytes of them that the killed process never got

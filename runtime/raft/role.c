@@ -160,7 +160,7 @@ void raft_close(struct raft *r)
     if (r->role == RAFT_CLOSED)
         return;
     if (r->role == RAFT_LEADER)
-        raft_transfer_without_storing(r);
+        raft_send_unlogged_leader_transfer(r);
     raft_become_follower(r, 0);
     raft_catchup_cancel(r);
     raft_subscribe(r, r->vote_inbox, false);

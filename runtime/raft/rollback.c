@@ -42,7 +42,7 @@ uint64_t raft_next_term(const struct raft *r)
     return leaps ? r->cfg.restart_term : r->term + 1;
 }
 
-bool raft_defers_vote(struct raft *r, uint64_t last_term)
+bool raft_should_defer_vote(struct raft *r, uint64_t last_term)
 {
     if (!r->had_leader || r->log.last == 0 || last_term <= raft_end(r).term + RAFT_TERM_LEAP)
         return false;

@@ -13,6 +13,6 @@ bool raft_entry_follows_start(const struct raft *r, uint64_t term, uint64_t inde
 bool raft_find_term_jump(const struct raft *r, uint64_t *before, uint64_t *term);
 /* Returns true while this member withholds its vote from a candidate whose last entry has that term. The
  * first such candidate begins a wait of RAFT_ELECTION_MIN. */
-bool raft_defers_vote(struct raft *r, uint64_t last_term);
+bool raft_should_defer_vote(struct raft *r, uint64_t last_term);
 
 #endif

@@ -14,13 +14,13 @@ struct rewrite {
     bool is_outdated;
 };
 
-static bool is_midge_pseudo_source(slice name)
+static bool is_midge_metadata_source_name(slice name)
 {
     return slice_eq_str(name, "$midge") || slice_eq_str(name, "$midge.facts") ||
            slice_eq_str(name, "$midge.tier");
 }
 
-/* Replaces a snapshot's source, whose name and identity point into the state. The length takes one byte. */
+/* Replaces a source entry of the snapshot. `name` points into the state, after its one-byte length. */
 static void replace(struct rewrite *r, slice name, slice identity, slice prefix, slice new_name, uint64_t seq,
                     const struct byte_buf *new_identity)
 {
@@ -39,7 +39,7 @@ static void seal_source(void *rewrite, slice name, uint64_t seq, slice identity)
 {
     struct rewrite *r = rewrite;
     SCOPED_BUF sealed = {0};
-    if (!is_midge_pseudo_source(name) || identity.len == 0)
+    if (!is_midge_metadata_source_name(name) || identity.len == 0)
         return;
     r->out->failed |= !raft_log_keyring_seal(r->keys, identity, &sealed);
     replace(r, name, identity, SEALED, name, seq, &sealed);
@@ -50,10 +50,10 @@ static void unseal_source(void *rewrite, slice name, uint64_t seq, slice identit
     struct rewrite *r = rewrite;
     SCOPED_BUF plain = {0};
     bool has_old_key = false;
-    if (slice_starts(name, SEALED) && is_midge_pseudo_source(slice_from(name, SEALED.len)) &&
+    if (slice_starts(name, SEALED) && is_midge_metadata_source_name(slice_from(name, SEALED.len)) &&
         raft_log_keyring_unseal(r->keys, identity, &plain, &has_old_key))
         replace(r, name, identity, SLICE_EMPTY, slice_from(name, SEALED.len), seq, &plain);
-    r->is_outdated |= has_old_key || (is_midge_pseudo_source(name) && identity.len > 0);
+    r->is_outdated |= has_old_key || (is_midge_metadata_source_name(name) && identity.len > 0);
     r->out->failed |= plain.failed;
 }
 

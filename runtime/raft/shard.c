@@ -356,19 +356,19 @@ static void on_want_sync(void *ctx)
     next_turn(g->shard);
 }
 
-static void deferred_syncs_due(void *ctx)
+static void start_deferred_syncs(void *ctx)
 {
     struct raft_shard *s = ctx;
     while (s->deferred != NULL) {
         struct raft_group *g = s->deferred;
         s->deferred = g->next_deferred;
         g->defers = false;
-        raft_node_sync_due(g->node, now_of(s));
+        raft_node_end_sync_deferral(g->node, now_of(s));
     }
 }
 
-/* The timers of all shards fire at the same multiples of the clock, so that one write of the journal serves
- * them. */
+/* All shards' timers fire at the same multiples of the clock, so that their deferred syncs share one write of
+ * the journal. */
 static void on_defer_sync(void *ctx)
 {
     struct raft_group *g = ctx;
@@ -377,7 +377,7 @@ static void on_defer_sync(void *ctx)
     if (g->defers || g->gone)
         return;
     if (s->deferred == NULL)
-        net_arm(s->loop, &s->sync_timer, (s->loop->now / period + 1) * period, deferred_syncs_due, s);
+        net_arm(s->loop, &s->sync_timer, (s->loop->now / period + 1) * period, start_deferred_syncs, s);
     g->defers = true;
     g->next_deferred = s->deferred;
     s->deferred = g;
@@ -637,12 +637,12 @@ void raft_group_start(struct raft_shard *s, const struct raft_node_config *confi
     recount(g);
     *out = g;
     if (raft_node_has_port(node)) /* What the start saves joins the next group commit. */
-        raft_node_notify(node, &(struct raft_event){.type = RAFT_EV_START, .now = now_of(s)});
+        raft_node_step_ignoring_result(node, &(struct raft_event){.type = RAFT_EV_START, .now = now_of(s)});
     else
         raft_node_start(node, now_of(s));
     if (s->leaves)
-        raft_node_notify(g->node,
-                         &(struct raft_event){.type = RAFT_EV_OBSERVER, .now = now_of(s), .on = true});
+        raft_node_step_ignoring_result(
+            g->node, &(struct raft_event){.type = RAFT_EV_OBSERVER, .now = now_of(s), .on = true});
 }
 
 static void leave_sync_list(struct raft_group *g)
@@ -664,7 +664,7 @@ static void on_closed(struct net_task *task, struct net_loop *loop)
         step_proposals(g);
     if (g->defers) { /* This empties the deferred list, so that other closing groups need not search it. */
         net_disarm(loop, &g->shard->sync_timer);
-        deferred_syncs_due(g->shard);
+        start_deferred_syncs(g->shard);
     }
     if (g->wants_sync)
         leave_sync_list(g);
@@ -700,7 +700,7 @@ static void tell_all(struct raft_shard *s, const struct raft_event *e)
 {
     for (struct raft_group *g = s->groups; g != NULL; g = g->next) {
         if (!g->closing)
-            raft_node_notify(g->node, e);
+            raft_node_step_ignoring_result(g->node, e);
     }
 }
 

@@ -1,4 +1,4 @@
-/* A leader hands over; the chosen one campaigns at once, and the others if it has not done so soon. */
+/* Leader transfer. The named successor campaigns at once, and other followers do if it is late. */
 #include "raft/in_sync.h"
 #include "raft/raft_private.h"
 
@@ -41,7 +41,7 @@ static raft_id choose(struct raft *r, raft_id preferred, const struct raft_peers
     return best == NULL ? 0 : best->id;
 }
 
-static const struct raft_entry *transfer_entry(struct raft *r, raft_id to)
+static const struct raft_entry *make_leader_transfer_entry(struct raft *r, raft_id to)
 {
     assert(r->own_count < r->own_cap);
     struct raft_entry *own = &r->own[r->own_count++];
@@ -55,21 +55,21 @@ enum raft_rc raft_step_down(struct raft *r, raft_id preferred, const struct raft
         return RAFT_NOT_LEADER;
     raft_id to = choose(r, preferred, known);
     if (to != 0) {
-        raft_append_own(r, transfer_entry(r, to), 1);
+        raft_append_own(r, make_leader_transfer_entry(r, to), 1);
         r->in_sync_at = r->now;
     }
     raft_become_follower(r, 0);
     return RAFT_OK;
 }
 
-/* The entry is only sent, because the log accepts no more writes. That is as if the leader had crashed before
- * its own write. */
-void raft_transfer_without_storing(struct raft *r)
+/* The leader sends the transfer entry without storing it, because its log accepts no more writes. The effect
+ * is that of a leader that crashes between sending and writing. */
+void raft_send_unlogged_leader_transfer(struct raft *r)
 {
     const raft_id to = choose(r, 0, &(struct raft_peers){});
     if (to == 0)
         return;
-    const struct raft_msg msg = raft_next_append(r, transfer_entry(r, to), 1);
+    const struct raft_msg msg = raft_make_next_append_message(r, make_leader_transfer_entry(r, to), 1);
     raft_send(r, RAFT_AT(RAFT_TO_APPEND), r->append_inbox, &msg);
 }
 
@@ -80,7 +80,7 @@ enum raft_rc raft_hand_over(struct raft *r, const struct raft_peers *to)
     return choose(r, 0, to) == 0 ? RAFT_OK : raft_step_down(r, 0, to);
 }
 
-int64_t raft_in_sync_at(const struct raft *r)
+int64_t raft_last_in_sync_time(const struct raft *r)
 {
     return r->in_sync_at;
 }

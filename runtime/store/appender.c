@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #define HUGE_FROM    (128u << 10) /* A larger buffer lies on huge pages. */
-#define HUGE_AHEAD   (8u << 20)   /* extra room, free until it is touched; growing would copy */
+#define HUGE_AHEAD   (8u << 20)   /* Spare bytes that avoid a copy on growth. Untouched pages cost nothing. */
 #define HUGE_DIVISOR 64           /* Huge pages may take 1/64 of a memory limit. */
 
 static size_t partial_page_bytes(const struct appender *a)
@@ -14,7 +14,7 @@ static size_t partial_page_bytes(const struct appender *a)
     return (size_t)(a->size % DISK_PAGE);
 }
 
-static bool affords_huge_pages(const struct appender *a, size_t cap)
+static bool may_use_huge_pages(const struct appender *a, size_t cap)
 {
     return memory_budget_pressure(a->memory) == MEMORY_AMPLE &&
            (int64_t)huge_pages_size(cap) <= memory_budget_share(a->memory, HUGE_DIVISOR, INT64_MAX);
@@ -36,8 +36,8 @@ static void replace_buffer(struct appender *a, uint8_t *pages, size_t cap, bool 
 /* Moves the bytes to a buffer of at least `size` bytes. Returns false on allocation failure. */
 static bool resize(struct appender *a, size_t size)
 {
-    const bool is_huge = size > HUGE_FROM && affords_huge_pages(a, size);
-    if (is_huge && size < HUGE_AHEAD && affords_huge_pages(a, HUGE_AHEAD))
+    const bool is_huge = size > HUGE_FROM && may_use_huge_pages(a, size);
+    if (is_huge && size < HUGE_AHEAD && may_use_huge_pages(a, HUGE_AHEAD))
         size = HUGE_AHEAD;
     const size_t cap = is_huge ? huge_pages_size(size) : (size_t)disk_whole_pages(size);
     uint8_t *pages = is_huge ? huge_pages_map(cap) : aligned_alloc(DISK_PAGE, cap);
@@ -88,7 +88,7 @@ void appender_shrink(struct appender *a)
         (void)resize(a, DISK_PAGE); /* After an allocation failure the large buffer still serves. */
 }
 
-void appender_restart(struct appender *a, size_t kept_max)
+void appender_reset_for_new_file(struct appender *a, size_t kept_max)
 {
     if (a->cap > kept_max)
         replace_buffer(a, NULL, 0, false);
@@ -98,5 +98,5 @@ void appender_restart(struct appender *a, size_t kept_max)
 
 void appender_free(struct appender *a)
 {
-    appender_restart(a, 0);
+    appender_reset_for_new_file(a, 0);
 }

@@ -33,10 +33,10 @@ uint8_t *appender_room(struct appender *, size_t n);
 /* Writes and syncs the buffered bytes, and drops them from the buffer in any case. Returns 0 or -errno. After
  * a failure the bytes may or may not be in the file, and `size` is unchanged. */
 int appender_flush(struct appender *, struct disk_file *);
-/* Replaces a large buffer by a small one, unless bytes are gathered. */
+/* Replaces a large buffer by a small one, unless it holds unwritten bytes. */
 void appender_shrink(struct appender *);
 /* Begins another file. It frees the buffer if that has more than `kept_max` bytes. */
-void appender_restart(struct appender *, size_t kept_max);
+void appender_reset_for_new_file(struct appender *, size_t kept_max);
 void appender_free(struct appender *);
 
 #endif

@@ -315,7 +315,7 @@ static enum store_rc take_message(void *ctx, const struct store_msg *e)
     struct store_msg whole = *e;
     SCOPED_BUF hdr = {0};
     buf_slice(&hdr, e->hdr);
-    buf_slice(&hdr, record_headers_missing_end(e->hdr));
+    buf_slice(&hdr, record_missing_header_terminator(e->hdr));
     whole.hdr = buf_view(&hdr);
     return hdr.failed ? STORE_NO_MEMORY : store_message(ctx, &whole);
 }

@@ -24,7 +24,7 @@
 #define SPARE         "midge.journal.spare"
 #define AHEAD_MAX     (1u << 20)  /* bytes */
 #define SMALL_GROUP   (16u << 10) /* bytes */
-#define GROUPS_KEPT   16 /* a buffer for up to this many usual commits is kept for the next segment */
+#define GROUPS_KEPT   16 /* A buffer up to this many times the usual commit size outlives a segment. */
 #define PIECE         64 /* pages by which a file grows ahead of its entries */
 
 /* The `block` of a void entry without a path says what its bytes are. */
@@ -665,7 +665,7 @@ int journal_roll(struct journal *j)
         disk_close(j->file);
     j->file = NULL;
     /* A busy journal would otherwise copy its buffer to new pages many times in each segment. */
-    appender_restart(&j->out, GROUPS_KEPT * j->usual_group);
+    appender_reset_for_new_file(&j->out, GROUPS_KEPT * j->usual_group);
     j->generation++;
     j->told_oldest = 0;
     if (!segment_path(j, j->generation, path))
@@ -866,13 +866,13 @@ int journal_confirm(struct journal *j)
     return rc;
 }
 
-void journal_count_memory(struct journal *j, struct memory_budget *memory)
+void journal_set_memory_budget(struct journal *j, struct memory_budget *memory)
 {
     assert(j->out.cap == 0);
     j->out.memory = memory;
 }
 
-void journal_shrink(struct journal *j)
+void journal_shrink_write_buffer(struct journal *j)
 {
     appender_shrink(&j->out);
 }

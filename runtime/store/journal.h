@@ -77,10 +77,10 @@ size_t journal_group_size(const struct journal *);
 /* Writes that the last group was durable, unless it has done so. Without a later group, a start would take
  * damage to that one for a write that the crash has interrupted. It fails as journal_flush does. */
 int journal_confirm(struct journal *);
-/* Makes the budget count the buffer of the groups. Call it before the first write. */
-void journal_count_memory(struct journal *, struct memory_budget *);
-/* Frees the memory that large groups have needed. */
-void journal_shrink(struct journal *);
+/* Makes the memory budget count the journal's write buffer. Call it before the first write. */
+void journal_set_memory_budget(struct journal *, struct memory_budget *);
+/* Shrinks the write buffer after large group commits. */
+void journal_shrink_write_buffer(struct journal *);
 
 /* The generation that takes entries now; `full` when the next group begins a new one. */
 uint64_t journal_generation(const struct journal *);

@@ -178,9 +178,13 @@ static bool has_original_mtimes(struct fit *f)
  * and is kept only with `trusts_times`. */
 static void check_directory(struct fit *f, struct fit_path *dir, bool trusts_times, bool *has_doubt)
 {
-    static bool (*const judges[])(struct fit *, const struct fit_path *, struct verdict *) = {
-        fit_check_identity,   fit_check_meta,       fit_check_consumer_log,
-        fit_check_raft_group, fit_check_block_list, fit_check_blocks};
+    static bool (*const judges[])(struct fit *, const struct fit_path *,
+                                  struct verdict *) = {fit_is_directory_an_outdated_copy,
+                                                       fit_check_meta,
+                                                       fit_check_consumer_log,
+                                                       fit_check_raft_group,
+                                                       fit_check_block_list,
+                                                       fit_check_blocks};
     for (size_t i = 0; f->rc == 0 && i < countof(judges); i++) {
         struct verdict v = {0};
         if (!judges[i](f, dir, &v) || storage_find_hold(f->q->storage, dir->item.key) != NULL)

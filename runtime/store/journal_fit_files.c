@@ -49,9 +49,9 @@ static bool is_unknown_version(struct fit *f, slice dir, const char *name, struc
 
 /* ---- the directory ---- */
 
-/* A changed identity alone proves nothing: all directories of a copied store have one, and so does a
- * directory that was moved after the crash. But the latter lacks the removed files. */
-bool fit_check_identity(struct fit *f, const struct fit_path *dir, struct verdict *v)
+/* A directory's changed identity (base/disk.h) alone proves nothing: copying a store changes it, and so does
+ * moving the directory after the crash. A moved directory, however, lacks the files that were removed. */
+bool fit_is_directory_an_outdated_copy(struct fit *f, const struct fit_path *dir, struct verdict *v)
 {
     char name[48];
     struct disk_stat there, file;
@@ -66,7 +66,7 @@ bool fit_check_identity(struct fit *f, const struct fit_path *dir, struct verdic
         } else if (e->offset == there.identity || e->offset == BASIS_UNKNOWN) {
             return false;
         } else if (!has_removed_file && e->offset != BASIS_ABSENT && i + 1 < f->count && f->counts[i + 1] &&
-                   basis_removes_messages(e + 1)) {
+                   basis_edit_removes_block_or_index(e + 1)) {
             snprintf(name, sizeof name, "msgs/%.*s", (int)path_name(e[1].path).len,
                      (const char *)path_name(e[1].path).ptr);
             has_removed_file = fit_stat(f, dir->item.key, name, &file) == 0;

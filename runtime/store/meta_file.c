@@ -37,8 +37,9 @@ static enum meta_fault check_sum_file(struct disk *d, const char *dir, const str
     return fault;
 }
 
-/* Returns STORE_OK if meta.sum is that of the file, STORE_NOT_FOUND if it is not, or why that is unknown. */
-static enum store_rc match_sum(struct disk *d, const char *dir, const struct hash_key *key, const char *name)
+/* Returns STORE_OK if meta.sum is the file's checksum, STORE_NOT_FOUND if it is not, or a read error. */
+static enum store_rc check_file_against_meta_sum(struct disk *d, const char *dir, const struct hash_key *key,
+                                                 const char *name)
 {
     SCOPED_BUF inf = {0};
     struct meta_file m = {.fault_rc = STORE_NOT_FOUND};
@@ -48,14 +49,16 @@ static enum store_rc match_sum(struct disk *d, const char *dir, const struct has
     return rc;
 }
 
-/* Completes an update of the Go server. That writes meta.inf.new and perhaps meta.key.new, commits them by
- * writing meta.sum, and then renames them. */
-static enum store_rc finish_staged(struct disk *d, const char *dir, const struct hash_key *key)
+/* Completes a configuration update that the Go server was making when it crashed. The Go server writes
+ * meta.inf.new and perhaps meta.key.new, commits them by writing meta.sum, and then renames them. */
+static enum store_rc finish_interrupted_go_meta_update(struct disk *d, const char *dir,
+                                                       const struct hash_key *key)
 {
-    enum store_rc rc = match_sum(d, dir, key, "meta.inf" UPDATE_SUFFIX);
+    enum store_rc rc = check_file_against_meta_sum(d, dir, key, "meta.inf" UPDATE_SUFFIX);
     if (rc != STORE_OK)
         return rc == STORE_NOT_FOUND ? STORE_OK : rc;
-    rc = match_sum(d, dir, key, "meta.inf"); /* If both match, the staged one may not be durable. */
+    rc = check_file_against_meta_sum(d, dir, key,
+                                     "meta.inf"); /* If both match, the staged one may not be durable. */
     return rc == STORE_NOT_FOUND ? files_finish_set(d, dir, UPDATE_SUFFIX, update_set, 2) : rc;
 }
 
@@ -109,7 +112,7 @@ enum meta_fault meta_read(struct disk *d, const char *dir, const struct hash_key
     path_lock(&lock, dir);
     m->fault_rc = files_finish_set(d, dir, CONVERT_SUFFIX, convert_set, 4);
     if (m->fault_rc == STORE_OK)
-        m->fault_rc = finish_staged(d, dir, sum_key);
+        m->fault_rc = finish_interrupted_go_meta_update(d, dir, sum_key);
     if (m->fault_rc == STORE_OK)
         m->fault_rc = files_finish_set(d, dir, UPDATE_SUFFIX, update_set, 3);
     if (m->fault_rc == STORE_OK)

@@ -11,6 +11,6 @@
 enum store_rc store_recover_now(struct store *);
 /* Overwrites what the files still have of a removed message. That is complete, as an erase is, when the
  * durable watermark has passed it. Follows a store_remove that has succeeded. */
-enum store_rc store_erase_removed(struct store *, uint64_t seq);
+enum store_rc store_overwrite_removed_message(struct store *, uint64_t seq);
 
 #endif

@@ -12,9 +12,9 @@
  * If the store closes first, it keeps one of the two documents. */
 enum store_rc store_save_meta(struct store *, slice meta);
 
-/* A space at the end of meta.inf *marks* a stream that has a tier.db. Other servers skip it, although they
- * refuse an unknown member, and every update removes it. Both functions block on the disk. */
-enum store_rc store_mark_meta(struct store *);
-enum store_rc store_meta_is_marked(struct store *, bool *is_marked);
+/* A space at the end of meta.inf marks a stream that has a tier.db. Other servers ignore the space, whereas
+ * they would refuse a new JSON member. Every update removes it. Both functions block on the disk. */
+enum store_rc store_add_tier_mark_to_meta(struct store *);
+enum store_rc store_meta_has_tier_mark(struct store *, bool *is_marked);
 
 #endif

@@ -102,7 +102,7 @@ struct source_table *source_table_new(const slice *names, size_t count)
     t->sorted = must_calloc(count, sizeof(struct source *));
     for (; t->count < count; t->count++) {
         struct source *s = &t->all[t->count];
-        s->name = (uint8_t *)must_text(names[t->count].ptr, names[t->count].len);
+        s->name = (uint8_t *)must_copy_as_string(names[t->count].ptr, names[t->count].len);
         s->name_len = names[t->count].len;
         s->key = key_of(name_of(s));
         t->sorted[t->count] = s;

@@ -75,7 +75,7 @@ int storage_open(const struct storage_options *opt, struct storage **out)
     st->dir = must_strdup(opt->dir);
     int rc = journal_open(opt->disk, opt->dir, st->opt.journal_bytes, &st->journal);
     if (rc == 0) {
-        journal_count_memory(st->journal, opt->env != NULL ? opt->env->memory : NULL);
+        journal_set_memory_budget(st->journal, opt->env != NULL ? opt->env->memory : NULL);
         journal_continue_after(st->journal, opt->last_generation);
         storage_drop_reserve(st); /* The replay may need the space. */
         storage_sync_inherited(st);
@@ -176,7 +176,7 @@ int storage_close(struct storage *st)
         queue_push(&st->waiting, queue_take(&st->held));
     if (st->waiting.first != NULL)
         run_groups(st, queue_take_all(&st->waiting));
-    storage_share_syncs(st);
+    storage_try_file_system_sync(st);
     st->is_stopping = false;
     while (storage_close_released(st) || storage_empty_trash(st)) {
     }
@@ -222,7 +222,7 @@ static int write_all(const struct storage_job *j)
 }
 
 /* Returns true if the job syncs files that were written before it, and writes nothing itself. */
-static bool only_syncs(const struct storage_job *j)
+static bool is_fsync_only_job(const struct storage_job *j)
 {
     for (size_t i = 0; i < j->write_count; i++) {
         if (j->writes[i].len > 0)
@@ -232,19 +232,19 @@ static bool only_syncs(const struct storage_job *j)
 }
 
 /* Returns the number (base/shared_sync.h) that a shared sync must reach to make the job's writes durable. */
-static uint64_t ticket_of(const struct storage_job *j)
+static uint64_t shared_sync_ticket_needed_by_job(const struct storage_job *j)
 {
-    return only_syncs(j) ? j->ticket : UINT64_MAX;
+    return is_fsync_only_job(j) ? j->ticket : UINT64_MAX;
 }
 
-/* Returns how many fsyncs a sync of the file system would save these jobs, or 0 if one covers the first. */
+/* Returns how many of these jobs' fsyncs a file system sync would replace, or 0 if the first is synced. */
 static size_t count_shareable_fsyncs(const struct storage *st, const struct storage_job *j)
 {
     size_t count = 0;
-    if (j == NULL || shared_sync_has_passed(st->opt.disk, j->ticket))
+    if (j == NULL || shared_sync_has_succeeded_since(st->opt.disk, j->ticket))
         return 0;
     for (; j != NULL; j = j->next)
-        count += only_syncs(j) ? j->write_count + (j->new_names != NULL) : 0;
+        count += is_fsync_only_job(j) ? j->write_count + (j->new_names != NULL) : 0;
     return count;
 }
 
@@ -256,7 +256,7 @@ static struct storage_file *group_files(struct storage_job *jobs, size_t *count)
     for (struct storage_job *j = jobs; j != NULL; j = j->next) {
         for (size_t i = 0; j->sync && !j->in_order && j->rc == 0 && i < j->write_count; i++) {
             struct storage_file *f = j->writes[i].file;
-            f->group_ticket = f->in_group ? UINT64_MAX : ticket_of(j);
+            f->group_ticket = f->in_group ? UINT64_MAX : shared_sync_ticket_needed_by_job(j);
             if (f->in_group)
                 continue;
             f->in_group = true;
@@ -326,7 +326,8 @@ static void add_time(struct storage *st, const struct storage_job *j)
 }
 
 /* Applies a job that is durable in the journal to the files, except for its `edits`. The writes come first,
- * while their files are open. A replay would repeat them, so they stay if the rest lacks descriptors. */
+ * while their files are open. They stay even if a later step lacks descriptors, since a replay repeats them.
+ */
 static int apply_journaled_job(struct storage *st, struct storage_job *j)
 {
     int rc = writes_late(j) ? write_all(j) : 0;
@@ -339,16 +340,16 @@ static int apply_journaled_job(struct storage *st, struct storage_job *j)
     return rc;
 }
 
-/* A job cannot be refused after the journal write, so its file needs a descriptor before. A stop needs none:
- * it sends no replies, and must keep the last writes of all streams in one group commit. */
-static bool needs_early_descriptor(const struct storage_job *j)
+/* A job cannot be refused once it is in the journal, so its file is opened before that. During the server's
+ * stop this is skipped: no replies are sent, and all streams' last writes must fit into one group commit. */
+static bool must_open_file_before_journal_write(const struct storage_job *j)
 {
     return j->ahead.count > 0 && j->write_count > 0 && !j->writes[0].file->storage->is_stopping;
 }
 
 static int pin_descriptor_for_job(const struct storage_job *j)
 {
-    if (!needs_early_descriptor(j) || j->writes[0].file->is_pinned)
+    if (!must_open_file_before_journal_write(j) || j->writes[0].file->is_pinned)
         return 0;
     const int rc = descriptors_pin(j->writes[0].file->file);
     j->writes[0].file->is_pinned = rc == 0;
@@ -419,7 +420,7 @@ static void sync_each(struct storage_job *jobs, struct storage_file *files)
     }
     for (struct storage_file *f = files; f != NULL; f = f->next_dirty) {
         if (f->in_group)
-            f->rc = storage_sync_file_through(f, f->group_ticket);
+            f->rc = storage_sync_file_up_to_ticket(f, f->group_ticket);
     }
 }
 
@@ -441,7 +442,8 @@ static int finish_job(struct storage *st, struct storage_job *j)
         rc = j->writes[i].file->rc;
     if (rc == 0 && j->then != NULL)
         rc = j->then(j);
-    if (rc == 0 && j->new_names != NULL && !shared_sync_covers(st->opt.disk, ticket_of(j), j->new_names))
+    if (rc == 0 && j->new_names != NULL &&
+        !shared_sync_covers(st->opt.disk, shared_sync_ticket_needed_by_job(j), j->new_names))
         rc = disk_sync_dir(st->opt.disk, j->new_names);
     if (rc == 0 && (j->settle || j->forget != NULL))
         rc = storage_settle(st, j);
@@ -614,7 +616,7 @@ static void run_groups(struct storage *st, struct storage_job *jobs)
     while (jobs != NULL) {
         struct storage_job *group = jobs, **end = &group;
         for (size_t pins = 0, most = PINS_MIN; *end != NULL; end = &(*end)->next) {
-            pins += needs_early_descriptor(*end);
+            pins += must_open_file_before_journal_write(*end);
             if (pins > most && pins > (most = descriptors_budget(st->opt.disk)))
                 break;
         }
@@ -748,12 +750,12 @@ static bool run_bulk_job(struct storage *st)
     size_t count;
     pthread_mutex_lock(&st->lock);
     struct storage_job *j = queue_take(&st->bulk);
-    /* Each job that waits syncs about a file and its directory. */
+    /* Each waiting job needs about two fsyncs: one for its file and one for the directory. */
     const size_t fsyncs = 2 * (size_t)(st->bulk_submitted - st->bulk_done);
     pthread_mutex_unlock(&st->lock);
     if (j == NULL)
         return false;
-    if (only_syncs(j) && !shared_sync_has_passed(st->opt.disk, j->ticket))
+    if (is_fsync_only_job(j) && !shared_sync_has_succeeded_since(st->opt.disk, j->ticket))
         shared_sync_run(st->opt.disk, fsyncs);
     j->next = NULL;
     j->rc = begin_job(st, j);

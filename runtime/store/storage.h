@@ -97,8 +97,8 @@ uint64_t storage_generation(const struct storage *);
 /* [any] */
 enum storage_origin storage_origin(const struct storage *);
 
-/* Every job that is not detached must be completed. Extents the others, syncs all files that lag behind the
- * journal, removes the journal, and frees the storage. */
+/* The caller must have completed every job that is not detached. Runs the detached jobs, syncs all files that
+ * lag behind the journal, removes the journal, and frees the storage. */
 int storage_close(struct storage *);
 
 /* [any] Measures the free space, and takes or releases the reserve. Returns the bytes above the headroom.

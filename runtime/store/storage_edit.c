@@ -260,7 +260,7 @@ static int add_path_to_segment(struct storage *st, slice path, bool changed)
     storage_list_file(st, f);
     if (changed) { /* note_edit corrects this for the edit's own path. */
         f->edited.name_only = false;
-        storage_note_unsynced(f);
+        storage_mark_file_unsynced(f);
     }
     storage_file_unref(f);
     return 0;
@@ -390,9 +390,9 @@ static int stage_replacement(struct storage *st, const struct journal_entry *e)
     return storage_write_at(st->opt.disk, staged, DISK_CREATE | DISK_TRUNC, 0, e->bytes);
 }
 
-/* Returns how many of the first edits may create a missing file under its own name, which saves the rename.
- * Nothing reads a new directory before its meta.inf, or a first blocks.db before it is recorded. */
-static size_t count_direct_creations(const struct storage_edits *l)
+/* Returns how many leading edits may create their file directly, without a temporary file and a rename. That
+ * is safe because nothing reads a new directory without meta.inf, or a first blocks.db that is unrecorded. */
+static size_t count_creations_without_rename(const struct storage_edits *l)
 {
     size_t count = 0;
     if (l->items[0].kind != JOURNAL_MKDIR)
@@ -403,8 +403,9 @@ static size_t count_direct_creations(const struct storage_edits *l)
     return count;
 }
 
-/* Writes a file that does not exist yet, and sets *is_created if it exists afterwards. Stages any other. */
-static int create_or_stage(struct storage *st, const struct journal_entry *e, bool *is_created)
+/* Writes a missing file directly, and sets *is_created if it then exists. An existing file is staged. */
+static int create_file_or_stage_replacement(struct storage *st, const struct journal_entry *e,
+                                            bool *is_created)
 {
     struct disk_file *f;
     int rc = disk_open_lasting(st->opt.disk, path_of(e), DISK_WRITE | DISK_CREATE | DISK_EXCL, &f);
@@ -422,7 +423,8 @@ static int stage(struct storage *st, const struct journal_entry *e, bool *is_cre
 {
     struct disk *d = st->opt.disk;
     if (journal_replaces(e))
-        return is_created != NULL ? create_or_stage(st, e, is_created) : stage_replacement(st, e);
+        return is_created != NULL ? create_file_or_stage_replacement(st, e, is_created)
+                                  : stage_replacement(st, e);
     int rc = e->kind == JOURNAL_MKDIR ? storage_make_dir(d, path_of(e), e->offset)
              : e->kind == JOURNAL_WRITE
                  ? storage_write_at(d, path_of(e), e->offset == 0 ? DISK_CREATE : 0, e->offset, e->bytes)
@@ -484,9 +486,10 @@ static bool replaces_metadata(const struct storage_edits *l, char dir[DISK_PATH_
  * page, and after a power cut the replay repairs it.
  */
 
-/* Returns whether the edits may be written in place. A running server does that only for sizes that a device
- * cannot tear, because its files can outlive their journal, as in a copy. */
-static bool are_small_files(const struct storage *st, const struct storage_edits *l, bool is_stopping)
+/* Returns whether the edits may overwrite their files in place. Except during a stop, a file must fit into
+ * one sector, so that it cannot tear: a copy of the store may lack the journal that would repair it. */
+static bool may_apply_edits_in_place(const struct storage *st, const struct storage_edits *l,
+                                     bool is_stopping)
 {
     bool are = !storage_is_scarce(st);
     for (size_t i = 0; are && i < l->count; i++) {
@@ -527,7 +530,7 @@ static enum overwritten overwrite(struct storage *st, const struct journal_entry
 static bool apply_in_place(struct storage *st, const struct storage_edits *l, int *first_rc)
 {
     const bool is_stopping = st->is_stopping;
-    if (!are_small_files(st, l, is_stopping))
+    if (!may_apply_edits_in_place(st, l, is_stopping))
         return false;
     for (size_t i = 0; i < l->count; i++) {
         const struct journal_entry *e = &l->items[i];
@@ -547,12 +550,12 @@ static bool apply_in_place(struct storage *st, const struct storage_edits *l, in
 
 /* ---- a job's edits ---- */
 
-static int apply_staged(struct storage *st, const struct storage_edits *l)
+static int apply_edits_via_staged_files(struct storage *st, const struct storage_edits *l)
 {
     char dir[DISK_PATH_MAX];
     struct path_lock lock;
     bool created[DIRECT_MAX] = {};
-    const size_t direct = count_direct_creations(l);
+    const size_t direct = count_creations_without_rename(l);
     int rc = 0;
     for (size_t i = 0; rc == 0 && i < l->count; i++)
         rc = stage(st, &l->items[i], i < direct ? &created[i] : NULL);
@@ -586,7 +589,7 @@ int storage_edits_apply(struct storage *st, const struct storage_edits *l)
         return 0;
     pthread_mutex_lock(&st->edit_lock);
     if (!apply_in_place(st, l, &rc))
-        rc = apply_staged(st, l);
+        rc = apply_edits_via_staged_files(st, l);
     pthread_mutex_unlock(&st->edit_lock);
     return rc;
 }

@@ -105,7 +105,7 @@ struct storage_file *storage_edited_file(struct storage *st, slice path, bool cr
     if (f == NULL && create) {
         f = must_calloc(1, sizeof *f);
         f->storage = st;
-        f->path = must_text(path.ptr, path.len);
+        f->path = must_copy_as_string(path.ptr, path.len);
         pthread_mutex_init(&f->syncing, NULL);
         table_put(&st->edited, &f->edited.item, slice_str(f->path));
     }
@@ -130,7 +130,7 @@ void storage_file_unref(struct storage_file *f)
     free_file(f);
 }
 
-void storage_note_unsynced(struct storage_file *f)
+void storage_mark_file_unsynced(struct storage_file *f)
 {
     const uint64_t ticket = shared_sync_ticket(f->storage->opt.disk);
     uint64_t old = 0;
@@ -142,13 +142,13 @@ void storage_note_unsynced(struct storage_file *f)
 static bool awaits_fsync(const struct storage_file *f)
 {
     const uint64_t ticket = f->unsynced;
-    return ticket != 0 && !shared_sync_has_passed(f->storage->opt.disk, ticket);
+    return ticket != 0 && !shared_sync_has_succeeded_since(f->storage->opt.disk, ticket);
 }
 
 void storage_file_add_vote(struct storage_file *f)
 {
     f->vote_unsynced = true;
-    storage_note_unsynced(f);
+    storage_mark_file_unsynced(f);
 }
 
 void storage_file_hold(struct storage_file *f)
@@ -318,7 +318,7 @@ static int sync_file(struct storage_file *f, uint64_t ticket)
 
 /* With the ticket 0 this syncs only a dirty file. `unsynced` is cleared first, because the group commit may
  * write to the file during the fsync. */
-int storage_sync_file_through(struct storage_file *f, uint64_t ticket)
+int storage_sync_file_up_to_ticket(struct storage_file *f, uint64_t ticket)
 {
     int rc = 0;
     pthread_mutex_lock(&f->syncing);
@@ -327,19 +327,19 @@ int storage_sync_file_through(struct storage_file *f, uint64_t ticket)
     if (ticket != 0)
         rc = f->dir == NULL ? storage_sync_edited(f, ticket) : f->file != NULL ? sync_file(f, ticket) : 0;
     if (rc < 0)
-        storage_note_unsynced(f);
+        storage_mark_file_unsynced(f);
     pthread_mutex_unlock(&f->syncing);
     return rc;
 }
 
 int storage_sync_file(struct storage_file *f)
 {
-    return storage_sync_file_through(f, UINT64_MAX);
+    return storage_sync_file_up_to_ticket(f, UINT64_MAX);
 }
 
 int storage_sync_if_dirty(struct storage_file *f)
 {
-    return storage_sync_file_through(f, 0);
+    return storage_sync_file_up_to_ticket(f, 0);
 }
 
 /* Fsyncs the directory of a removed file. Until that has succeeded, a power cut may bring the file back, and
@@ -386,7 +386,7 @@ static void close_released(void *, void *file)
     storage_file_unref(f);
 }
 
-static size_t count_released_fsyncs(const struct storage_file *f)
+static size_t count_files_awaiting_fsync(const struct storage_file *f)
 {
     size_t count = 0;
     for (; f != NULL; f = f->next_released)
@@ -409,11 +409,11 @@ bool storage_close_released(struct storage *st)
     st->released = *end;
     *end = NULL;
     pthread_mutex_unlock(&st->lock);
-    if (count_released_fsyncs(first) > 0)
+    if (count_files_awaiting_fsync(first) > 0)
         shared_sync_run(st->opt.disk, waiting);
     if (count > 0)
         storage_in_parallel(st, &(struct storage_calls){next_released, close_released, &first},
-                            count_released_fsyncs(first));
+                            count_files_awaiting_fsync(first));
     return count > 0;
 }
 
@@ -438,7 +438,7 @@ void storage_confirm_journal(struct storage *st)
     unsigned due = QUIET_DUE;
     if (atomic_load(&st->quiet) == due && atomic_compare_exchange_strong(&st->quiet, &due, QUIET_DONE)) {
         confirm_last_group(st);
-        journal_shrink(st->journal);
+        journal_shrink_write_buffer(st->journal);
     }
 }
 
@@ -496,7 +496,7 @@ void storage_tick(struct storage *st, int64_t now)
     if (quiet < QUIET_DUE && atomic_compare_exchange_strong(&st->quiet, &quiet, quiet + 1) &&
         quiet + 1 == QUIET_DUE && st->opt.wake != NULL)
         st->opt.wake(st->opt.wake_ctx);
-    /* An erase has waited for a whole tick, so a failure may have stopped the deletion of the segments. */
+    /* An erase has been pending since the last tick, so deleting the journal segments may have failed. */
     const bool is_overdue = !storage_segments_are_dropped(st, st->tick.shed_requested);
     st->tick.shed_requested = atomic_load(&st->shed_requested);
     if (now >= st->tick.shed_after && atomic_exchange(&st->erased, false))
@@ -574,7 +574,7 @@ bool storage_grow_ahead(struct storage *st)
 
 void storage_list_dirty(struct storage *st, struct storage_file *f)
 {
-    storage_note_unsynced(f);
+    storage_mark_file_unsynced(f);
     storage_list_file(st, f);
 }
 
@@ -631,7 +631,7 @@ static size_t count_fsyncs(const struct dirty_list *l)
     return count;
 }
 
-void storage_share_syncs(struct storage *st)
+void storage_try_file_system_sync(struct storage *st)
 {
     size_t count = 0;
     for (const struct dirty_list *l = st->dirty; l != NULL; l = l->next)

@@ -99,7 +99,7 @@ int storage_hold(struct storage *st, const bool *counts, slice path, int rc)
                 dir = deleted.len > 0 ? deleted : owner;
     struct storage_hold *grown = must_realloc(st->holds, (st->hold_count + 1) * sizeof *grown);
     st->holds = grown;
-    char *copy = must_text(dir.ptr, dir.len);
+    char *copy = must_copy_as_string(dir.ptr, dir.len);
     st->holds[st->hold_count] = (struct storage_hold){slice_str(copy), rc, deleted.len > 0};
     warn_of(st, &st->holds[st->hold_count++]);
     return 0;

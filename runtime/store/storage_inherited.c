@@ -31,8 +31,8 @@ static void note_path(struct survey *s, const char *path)
     s->count++;
 }
 
-/* Notes the path, and all below it, that has changed after `since`. Returns true if the path itself has.
- * DEPTH_MAX bounds the recursion. */
+/* Records which of `path` and the paths below it have changed after `since`. Returns true if `path` itself
+ * has changed. DEPTH_MAX bounds the recursion. */
 static bool note_changes(struct survey *s, const char *path, int64_t since, unsigned depth)
 {
     char below[DISK_PATH_MAX];

@@ -191,11 +191,11 @@ struct storage_calls {
 void storage_in_parallel(const struct storage *st, const struct storage_calls *calls, size_t count);
 
 /* Records that the file or directory has just changed, and needs an fsync. */
-void storage_note_unsynced(struct storage_file *f);
+void storage_mark_file_unsynced(struct storage_file *f);
 /* Fsyncs a file, and records a failure for storage_suspect. */
 int storage_sync_file(struct storage_file *f);
 /* Works like storage_sync_file for the writes up to a ticket, which a shared sync may have covered. */
-int storage_sync_file_through(struct storage_file *f, uint64_t ticket);
+int storage_sync_file_up_to_ticket(struct storage_file *f, uint64_t ticket);
 /* Works like storage_sync_file, but skips a file that is durable already. Waits for an fsync that another
  * thread has begun. */
 int storage_sync_if_dirty(struct storage_file *f);
@@ -226,7 +226,7 @@ bool storage_retire_step(struct storage *st);
 /* [bulk thread] Syncs some files of the segment that is retiring. Returns false if there is none. */
 bool storage_sync_retiring(struct storage *st);
 /* Tries to replace the fsyncs that all segments still need by one sync of the file system. */
-void storage_share_syncs(struct storage *st);
+void storage_try_file_system_sync(struct storage *st);
 /* Syncs the files of all segments, and retires all segments except the current one. */
 int storage_retire_all(struct storage *st);
 /* Writes ahead one chunk of the space that the current segment will need. Returns true if it did any work. */
@@ -250,8 +250,8 @@ int storage_edits_apply(struct storage *st, const struct storage_edits *);
 int storage_edits_without_journal(struct storage *st, struct storage_job *, int rc);
 /* Records that a job has failed, if it removes a directory. */
 void storage_edits_note_failure(struct storage *, const struct storage_edits *, int rc);
-/* For a failed job whose records stay: makes sure that their block's name and key file are synced before the
- * journal forgets them. Both files exist already. */
+/* Ensures that a block's directory entry and key file are synced before their journal entries are retired. It
+ * is for a failed job whose records are kept. Both files exist already. */
 void storage_edits_sync_block_files(struct storage *, const struct storage_edits *);
 /* Adds the paths of the edits to the current segment's list. Call it before they are written to the journal,
  * because a failed write may still leave them there. */

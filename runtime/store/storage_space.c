@@ -17,7 +17,7 @@
 #define SCARCE_BELOW     4                     /* Space is scarce below this many headrooms. */
 #define AMPLE_FREE_BYTES (UINT64_C(256) << 30) /* With this many free bytes, no reserve is taken. */
 
-static void drop_file(struct storage *st, const char *name)
+static void delete_reserve_file(struct storage *st, const char *name)
 {
     char path[DISK_PATH_MAX];
     if (st->opt.keeps_room && files_path(path, st->dir, name))
@@ -27,8 +27,8 @@ static void drop_file(struct storage *st, const char *name)
 
 void storage_drop_reserve(struct storage *st)
 {
-    drop_file(st, RESERVE_FILE);
-    drop_file(st, START_FILE);
+    delete_reserve_file(st, RESERVE_FILE);
+    delete_reserve_file(st, START_FILE);
 }
 
 /* Returns whether the file has its space. A file system that cannot allocate ahead leaves it empty, which
@@ -49,7 +49,7 @@ static void adjust_reserve(struct storage *st, uint64_t space, uint64_t headroom
     if (atomic_exchange(&st->adjusts_reserve, true))
         return;
     if (st->has_reserve && space < headroom / 2) {
-        drop_file(st, RESERVE_FILE);
+        delete_reserve_file(st, RESERVE_FILE);
         storage_warn(st, "JetStream has released its reserve of space: the disk of \"%s\" is full", st->dir);
     } else if (!st->has_reserve && space >= headroom && space < AMPLE_FREE_BYTES) {
         st->has_reserve = preallocate_file(st, RESERVE_FILE, headroom / RESERVE_PART);

@@ -218,8 +218,8 @@ struct store_hooks {
     /* With marker_ttl_ns: this message has expired; `last_of_subject` when all of its subject have. The owner
      * removes it (or replaces it by a marker) through calls of its own, later. */
     void (*expired)(void *ctx, const struct store_msg *m, enum store_expire_why why, bool last_of_subject);
-    /* Returns the first sequence that max_age must not remove. It does not bind store_expire_range with a
-     * range, whose caller has chosen the bound. */
+    /* Returns the first sequence that max_age must not remove. store_expire_range ignores it if its caller
+     * gives a range. */
     uint64_t (*spared_from)(void *ctx);
     /* A line for the server's log. */
     void (*log)(void *ctx, int level, const char *line); /* 0 debug, 1 notice, 2 warning, 3 error */

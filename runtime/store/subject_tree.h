@@ -64,7 +64,7 @@ struct subject_gap {
 };
 /* Needs no search if the subject is that of `near`, or belongs directly after it. `near` may be NULL. */
 struct subject_gap subject_tree_gap(const struct subject_tree *t, slice subject, struct subject_item *near);
-/* Adds an item whose subject is not there yet; its msgs count. */
+/* Adds an item whose subject is not in the tree yet. The item's `msgs` are added to the totals. */
 void subject_tree_insert(struct subject_tree *t, struct subject_gap, struct subject_item *it);
 /* Take it out; the caller frees it. */
 void subject_tree_remove(struct subject_tree *t, struct subject_item *it);

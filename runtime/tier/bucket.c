@@ -80,7 +80,7 @@ static uint64_t device_of(struct disk *disk, const char *path)
 
 /* Returns whether the root lies on the root file system, although that is probably not intended: it is below
  * a directory for mount points, or the store has a volume of its own, as in a container. */
-static bool looks_unmounted(const struct directory *d)
+static bool is_volume_probably_unmounted(const struct directory *d)
 {
     uint64_t system = device_of(d->disk, "/");
     slice root = slice_str(d->root);
@@ -100,7 +100,7 @@ static bool may_mark(const struct directory *d, struct bucket_error *e)
     if (mounts_find_missing(d->disk, d->root, point))
         return bucket_fail(
             e, "%s is in fstab, but is not mounted; `midge tier init` accepts the tier as it is", point);
-    return !looks_unmounted(d) ||
+    return !is_volume_probably_unmounted(d) ||
            bucket_fail(e,
                        "%s is on the root file system; mount its volume, or accept it with `midge tier init`",
                        d->root);

@@ -33,7 +33,7 @@ static bool has_unsaved_manifest_changes(const struct tier *t)
     return t->saving.saved.all != t->saving.made.all;
 }
 
-static bool is_lower(int64_t limit, int64_t before)
+static bool is_limit_lowered(int64_t limit, int64_t before)
 {
     return limit > 0 && (before <= 0 || limit < before);
 }
@@ -50,9 +50,9 @@ static enum store_rc op_update(struct store *s, const struct store_limits *all, 
     if (rc == STORE_OK)
         rc = store_update_piece(t->local, &limits, meta, now, budget, c);
     if (rc == STORE_OK || rc == STORE_MORE) {
-        t->leading.has_lower_limit |= is_lower(all->max_bytes, t->limits.max_bytes) ||
-                                      is_lower(all->max_msgs, t->limits.max_msgs) ||
-                                      is_lower(all->max_age_ns, t->limits.max_age_ns);
+        t->leading.has_lower_limit |= is_limit_lowered(all->max_bytes, t->limits.max_bytes) ||
+                                      is_limit_lowered(all->max_msgs, t->limits.max_msgs) ||
+                                      is_limit_lowered(all->max_age_ns, t->limits.max_age_ns);
         t->limits = *all;
         t->limits.restored = false;
     }
@@ -369,7 +369,7 @@ static uint64_t op_trusted_first(struct store *s)
     struct tier *t = tier_of(s);
     struct store_state st;
     tier_state(s, &st);
-    if (!tier_may_read(t, 0) || tier_read_skipped_gap(t, (struct store_range){1, st.first}))
+    if (!tier_may_read(t, 0) || tier_has_local_read_missed_message(t, (struct store_range){1, st.first}))
         return 1;
     return t->manifest.remote_msgs > 0 ? st.first : store_trusted_first(t->local);
 }

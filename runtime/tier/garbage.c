@@ -1,9 +1,9 @@
 /* Deletes the objects that the manifest lists as garbage.
  *
- * An object is *released* by the first checkpoint without it, so only the writer that has won that link
- * deletes it. It is deleted a grace period later, and until then an older checkpoint can bring its messages
- * back. It is deleted a second time after BUCKET_LATE_NS, in case a put that was reported as failed has
- * completed since. Only then is it forgotten.
+ * An object is *released* by the first checkpoint without it, so only the writer that has stored that
+ * checkpoint deletes it. It is deleted a grace period later, and until then an older checkpoint can bring its
+ * messages back. It is deleted a second time after BUCKET_LATE_NS, in case a put that was reported as failed
+ * has completed since. Only then is it forgotten.
  *
  * The grace period is counted in *running time*, so that no wall clock shortens it. Each checkpoint records
  * that time with the objects that it releases, and a start or another replica continues from there.
@@ -67,8 +67,8 @@ static void deletion_done(struct tier_job *job)
     free(d);
 }
 
-/* Returns the running time when a checkpoint last dropped an object, or 0. TIER_CLOSE uses the time 1. */
-static int64_t last_object_release_time(const struct manifest *m)
+/* Returns the grace period clock at the last checkpoint that dropped an object, or 0. TIER_CLOSE uses 1. */
+static int64_t last_garbage_release_time(const struct manifest *m)
 {
     int64_t last = 0;
     for (const struct tier_garbage *g = m->garbage; g < m->garbage + m->garbage_count; g++)
@@ -76,14 +76,14 @@ static int64_t last_object_release_time(const struct manifest *m)
     return last;
 }
 
-void tier_set_clock(struct tier *t)
+void tier_resume_grace_period_clock(struct tier *t)
 {
-    int64_t last = last_object_release_time(&t->manifest), wall = env_wall_ns(t->service->env);
+    int64_t last = last_garbage_release_time(&t->manifest), wall = env_wall_ns(t->service->env);
     t->clock = last > 0 ? last : wall > 2 ? wall : 2;
     t->clock_at = env_mono_ns(t->service->env);
 }
 
-bool tier_clock_needs_checkpoint(struct tier *t)
+bool tier_grace_clock_needs_checkpoint(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     int64_t interval = (int64_t)max_u64((uint64_t)atomic_load(&t->service->grace) / 4, CLOCK_SAVE_MIN_NS);
@@ -100,9 +100,10 @@ static bool is_erased_segment(const struct tier_garbage *g)
     return g->urgent && !g->object.is_checkpoint && g->since != 0 && g->released != 0;
 }
 
-/* Returns whether a checkpoint may list a segment that must go at once. It then shows the subject of an
- * erased message, or is not encrypted. */
-static bool lists_erased_segment(const struct manifest *m, const struct tier_garbage *checkpoint)
+/* Returns whether an old checkpoint may list a segment that must be deleted at once. Such a checkpoint
+ * reveals the subject of an erased message, or is not encrypted. */
+static bool checkpoint_may_list_erased_segment(const struct manifest *m,
+                                               const struct tier_garbage *checkpoint)
 {
     for (const struct tier_garbage *g = m->garbage; g < m->garbage + m->garbage_count; g++) {
         if (is_erased_segment(g) && g->object.version < checkpoint->object.version &&
@@ -114,7 +115,7 @@ static bool lists_erased_segment(const struct manifest *m, const struct tier_gar
 
 /* Returns whether the operator has given the object up, by `tier reclaim` or by lowering a limit. A lower
  * limit does not count for messages whose replacements still wait for their upload. */
-static bool is_given_up(const struct tier *t, const struct tier_garbage *g)
+static bool has_operator_waived_grace_period(const struct tier *t, const struct tier_garbage *g)
 {
     return tier_reclaims(t, g) ||
            (t->leading.has_lower_limit && t->leading.replaced_after <= t->manifest.uploaded);
@@ -130,12 +131,12 @@ static bool is_due_for_deletion(const struct tier *t, const struct tier_garbage 
     if (g->object.version <= t->manifest.borrowed)
         return false;
     if (g->released == 0)
-        return is_full && t->leading.checkpoint_is_stuck && is_given_up(t, g) && !g->object.is_checkpoint &&
-               !g->replaced;
+        return is_full && t->leading.checkpoint_is_stuck && has_operator_waived_grace_period(t, g) &&
+               !g->object.is_checkpoint && !g->replaced;
     int64_t grace = atomic_load(&t->service->grace);
     return g->urgent || is_full || grace == 0 || tier_reclaims(t, g) ||
-           wrap_sub(tier_clock(t), g->released) >= grace ||
-           (erases && g->object.is_checkpoint && lists_erased_segment(&t->manifest, g));
+           wrap_sub(tier_grace_period_clock(t), g->released) >= grace ||
+           (erases && g->object.is_checkpoint && checkpoint_may_list_erased_segment(&t->manifest, g));
 }
 
 /* Checkpoints are deleted first, so that no recovery uses one whose segments are being deleted. */

@@ -22,7 +22,8 @@ static void find_incomplete(struct tier *t)
     for (size_t i = m->count; i-- > 0 && m->segments[i]->last > max_u64(m->evicted, t->incomplete);) {
         const struct tier_segment *s = m->segments[i];
         bool is_beyond = s->last > local_state(t).last;
-        if (s->first > through || (is_beyond && t->view.replicated)) /* A catch-up will bring them. */
+        if (s->first > through ||
+            (is_beyond && t->view.replicated)) /* A catch-up will bring the segment's messages. */
             continue;
         if (is_beyond || (s->last <= m->confirmed && !s->stale && has_fewer_messages_locally(t, s)))
             t->incomplete = s->last;
@@ -81,7 +82,7 @@ static struct store_range lost_part_of_range(const struct tier *t, struct store_
     return lost.first != 0 && r.first <= r.last && !t->view.replicated ? r : (struct store_range){0};
 }
 
-void tier_notice_damage(struct tier *t)
+void tier_compare_new_damage_to_segments(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     size_t ranges = 0;
@@ -100,25 +101,25 @@ void tier_notice_damage(struct tier *t)
     t->options.wake(t->options.hooks.ctx);
 }
 
-bool tier_disk_may_lack(struct tier *t, const struct tier_segment *s)
+bool tier_disk_may_lack_segment_messages(struct tier *t, const struct tier_segment *s)
 {
     return s->first > t->manifest.split && s->first <= max_u64(t->incomplete, t->uncompared) &&
            (has_fewer_messages_locally(t, s) ||
             lost_part_of_range(t, (struct store_range){s->first, s->last}).first != 0);
 }
 
-const struct tier_segment *tier_awaited_segment(struct tier *t)
+const struct tier_segment *tier_find_awaited_lost_segment(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     uint64_t last = max_u64(t->incomplete, t->uncompared);
     for (size_t i = manifest_position(m, m->split + 1); i < m->count && m->segments[i]->first <= last; i++) {
-        if (tier_awaits_object(t, m->segments[i]))
+        if (tier_must_wait_for_lost_object(t, m->segments[i]))
             return m->segments[i];
     }
     return NULL;
 }
 
-/* A follower's result must not change how it applies the log. */
+/* A follower never waits, because that would change how it applies the Raft log. */
 bool tier_awaits_eviction(struct tier *t, uint64_t from)
 {
     return from <= t->incomplete && next_to_evict(t) != NULL && (!t->view.replicated || t->view.leads);
@@ -129,7 +130,7 @@ bool tier_eviction_fails(struct tier *t)
     return tier_awaits_eviction(t, 0) &&
            (t->troubles[TIER_INSPECTING].backoff.failures > 1 ||
             t->troubles[TIER_SAVING].backoff.failures > 1 || (next_to_evict(t)->lost && t->leading.refused) ||
-            tier_awaited_segment(t) != NULL);
+            tier_find_awaited_lost_segment(t) != NULL);
 }
 
 struct gap_search {
@@ -137,7 +138,7 @@ struct gap_search {
     uint64_t found; /* The first sequence in a gap that the segment may have, or 0. */
 };
 
-static bool find_live_in_gap(void *ctx, uint64_t first, uint64_t last)
+static bool find_segment_message_in_local_gap(void *ctx, uint64_t first, uint64_t last)
 {
     struct gap_search *g = ctx;
     const struct tier_segment *s = g->segment;
@@ -152,36 +153,38 @@ static bool find_live_in_gap(void *ctx, uint64_t first, uint64_t last)
 }
 
 /* Returns a sequence of the range that the segment may have and the disk lacks, or 0. */
-static uint64_t find_gap(struct tier *t, const struct tier_segment *s, struct store_range r)
+static uint64_t find_sequence_missing_locally(struct tier *t, const struct tier_segment *s,
+                                              struct store_range r)
 {
     struct gap_search g = {s, 0};
     r = (struct store_range){max_u64(r.first, s->first), min_u64(r.last, s->last)};
-    (void)tier_local_gaps(t, r, find_live_in_gap, &g);
+    (void)tier_local_gaps(t, r, find_segment_message_in_local_gap, &g);
     return s->msgs == 0 ? 0 : g.found != 0 ? g.found : lost_part_of_range(t, r).first;
 }
 
-const char *tier_explain_wait(struct tier *t, const struct tier_segment *s)
+const char *tier_describe_lost_segment_wait(struct tier *t, const struct tier_segment *s)
 {
     bucket_fail(
         &t->wait_text,
         "waits for the lost object of the sequences %llu to %llu, because its disk may lack some of them; "
         "put that back, or give those up with `midge tier skip %.*s %llu`",
         (unsigned long long)s->first, (unsigned long long)s->last, LOG_SLICE(t->options.stream),
-        (unsigned long long)max_u64(s->first, find_gap(t, s, (struct store_range){s->first, s->last})));
+        (unsigned long long)max_u64(
+            s->first, find_sequence_missing_locally(t, s, (struct store_range){s->first, s->last})));
     return t->wait_text.text;
 }
 
-bool tier_read_skipped_gap(struct tier *t, struct store_range r)
+bool tier_has_local_read_missed_message(struct tier *t, struct store_range r)
 {
     const struct manifest *m = &t->manifest;
-    tier_notice_damage(t);
+    tier_compare_new_damage_to_segments(t);
     r = (struct store_range){max_u64(r.first, m->split + 1),
                              min_u64(r.last, max_u64(t->incomplete, t->uncompared))};
     if (r.first > r.last)
         return false;
     for (size_t i = manifest_position(m, r.first); i < m->count && m->segments[i]->first <= r.last; i++) {
         const struct tier_segment *s = m->segments[i];
-        if (find_gap(t, s, r) != 0 && tier_disk_may_lack(t, s)) {
+        if (find_sequence_missing_locally(t, s, r) != 0 && tier_disk_may_lack_segment_messages(t, s)) {
             t->stalled = tier_eviction_fails(t) || s->lost || t->troubles[TIER_READING].backoff.failures > 1;
             return true;
         }
@@ -202,9 +205,9 @@ uint64_t tier_count_missing_locally(struct tier *t, uint64_t *bytes)
     return lacking;
 }
 
-/* Returns whether the segments have the messages of the local store's lost files. Their ends must lie in
- * segments that have more than the disk, because a loss from before the upload is in neither. */
-static bool segments_cover(struct tier *t, struct store_range lost)
+/* Returns whether uploaded segments hold the messages that the local store has lost. The segments at both
+ * ends of `lost` must have more messages than the disk, or the loss happened before their upload. */
+static bool is_loss_covered_by_segments(struct tier *t, struct store_range lost)
 {
     const struct manifest *m = &t->manifest;
     const struct tier_segment *first = manifest_find(m, lost.first), *last = manifest_find(m, lost.last);
@@ -218,9 +221,9 @@ static void forget_loss_if_covered(struct tier *t)
     const struct store_range lost = store_loss_of(t->local).span, covered = t->covered_loss;
     if (lost.first == 0 || t->view.replicated)
         return;
-    if (t->manifest.split < lost.last && segments_cover(t, lost))
+    if (t->manifest.split < lost.last && is_loss_covered_by_segments(t, lost))
         t->covered_loss = lost;
-    if (tier_awaited_segment(t) != NULL)
+    if (tier_find_awaited_lost_segment(t) != NULL)
         t->covered_loss = (struct store_range){0};
     else if (covered.first <= lost.first && lost.last <= min_u64(covered.last, t->manifest.split) &&
              store_forget_loss(t->local))
@@ -231,7 +234,7 @@ static void forget_loss_if_covered(struct tier *t)
 void tier_compare_turn(struct tier *t)
 {
     const uint64_t incomplete = t->incomplete, uncompared = t->uncompared;
-    tier_notice_damage(t);
+    tier_compare_new_damage_to_segments(t);
     if (t->incomplete > 0)
         forget_loss_if_covered(t);
     if (t->incomplete > 0 && t->view.replicated && tier_is_time(t, t->leading.compare_at)) {

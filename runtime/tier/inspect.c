@@ -37,8 +37,8 @@ static void record_inspection(struct tier *t, struct tier_segment *s, bool found
     s->inspected_at = t->view.now;
     s->lost = !found;
     t->changes += is_news;
-    if (is_news && tier_awaits_object(t, s))
-        tier_log(t, 3, "%s", tier_explain_wait(t, s));
+    if (is_news && tier_must_wait_for_lost_object(t, s))
+        tier_log(t, 3, "%s", tier_describe_lost_segment_wait(t, s));
     else if (is_news && tier_can_repair(t, s))
         tier_log(t, 2,
                  "has the sequences %llu to %llu only on its disks, because its tier has lost their object",
@@ -62,14 +62,15 @@ static void inspection_done(struct tier_job *job)
     free(x);
 }
 
-bool tier_awaits_object(struct tier *t, const struct tier_segment *s)
+bool tier_must_wait_for_lost_object(struct tier *t, const struct tier_segment *s)
 {
-    return s->lost && (t->settings.skip < s->first || t->settings.skip > s->last) && tier_disk_may_lack(t, s);
+    return s->lost && (t->settings.skip < s->first || t->settings.skip > s->last) &&
+           tier_disk_may_lack_segment_messages(t, s);
 }
 
 bool tier_can_repair(struct tier *t, const struct tier_segment *s)
 {
-    return s->lost && s->first > t->manifest.evicted && !tier_awaits_object(t, s) &&
+    return s->lost && s->first > t->manifest.evicted && !tier_must_wait_for_lost_object(t, s) &&
            tier_local_gaps(t, (struct store_range){s->first, s->last}, NULL, NULL) > 0;
 }
 

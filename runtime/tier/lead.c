@@ -77,8 +77,8 @@ static void confirm_newest_segment(struct tier *t)
  * from the local store or skipped: without its object, a stale segment could never be recounted. */
 static bool is_empty(struct tier *t, const struct tier_segment *s)
 {
-    return s->msgs == 0 ||
-           (s->lost && s->first > t->manifest.evicted && !tier_awaits_object(t, s) && !tier_can_repair(t, s));
+    return s->msgs == 0 || (s->lost && s->first > t->manifest.evicted &&
+                            !tier_must_wait_for_lost_object(t, s) && !tier_can_repair(t, s));
 }
 
 /* Drops the empty segments from a position on. */
@@ -119,7 +119,7 @@ void tier_watch_disk(struct tier *t)
 
 /* Returns whether the segment is older than the age up to which messages stay on the disk. A segment from the
  * future counts as old, because the clock has been set back by an unknown time. */
-static bool is_past_local_age(struct tier *t, const struct tier_segment *s)
+static bool is_older_than_local_retention(struct tier *t, const struct tier_segment *s)
 {
     return wrap_sub(s->newest_ts, t->view.wall) > CLOCK_TOLERANCE ||
            tier_is_time(t, t->view.now + t->settings.local_age - age_of(t, s->newest_ts));
@@ -136,7 +136,8 @@ static size_t end_of_segments_to_evict(struct tier *t)
     for (; i < m->count && m->segments[i]->last <= m->confirmed; i++) {
         const struct tier_segment *s = m->segments[i];
         bool goes = s->last <= m->evicted || (c->local_bytes >= 0 && bytes > (uint64_t)c->local_bytes) ||
-                    (c->local_age > 0 && is_past_local_age(t, s)) || (i == first && must_free_disk(t));
+                    (c->local_age > 0 && is_older_than_local_retention(t, s)) ||
+                    (i == first && must_free_disk(t));
         if (!goes && !(s->stale && t->troubles[TIER_READING].backoff.failures > 0))
             break;
         bytes -= min_u64(bytes, s->bytes);
@@ -423,7 +424,7 @@ static void consider_checkpoint(struct tier *t, bool upload_is_due)
 {
     const struct manifest *m = &t->manifest;
     struct tier_leading *l = &t->leading;
-    bool needed = tier_clock_needs_checkpoint(t) || m->pending.version != 0 ||
+    bool needed = tier_grace_clock_needs_checkpoint(t) || m->pending.version != 0 ||
                   (m->garbage_count > 0 && m->garbage[m->garbage_count - 1].released == 0) ||
                   (t->settings.on && (m->checkpoint.version == 0 || m->checkpoint_of < m->reshaped ||
                                       !m->modern || l->revives));

@@ -12,7 +12,7 @@ struct member_check {
     uint64_t ids[];
 };
 
-/* An id comes from a peer, so the key has its bytes in hexadecimal. Release 0.6.0 looks for the suffix. */
+/* The ID comes from a peer, so the key spells it in hexadecimal. Release 0.6.0 needs the suffix ".3". */
 static void key_of(uint64_t id, char key[BUCKET_KEY_MAX])
 {
     struct byte_reader bytes = byte_reader_of(slice_make(&id, sizeof id));

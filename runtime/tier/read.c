@@ -4,7 +4,7 @@
 
 bool tier_may_read(struct tier *t, uint64_t from)
 {
-    tier_notice_damage(t);
+    tier_compare_new_damage_to_segments(t);
     bool awaits = tier_awaits_eviction(t, from);
     t->stalled = (tier_is_recovering(t) && t->troubles[TIER_READING].backoff.failures > 0) ||
                  (awaits && tier_eviction_fails(t));
@@ -188,11 +188,14 @@ static enum store_rc find_one(struct tier *t, uint64_t seq, struct tier_hit *hit
 
 /* ---- the store's reads ---- */
 
-/* Returns `rc` of a local read over first..last, unless only a segment has one of those messages. */
-static enum store_rc result_unless_gap(struct tier *t, enum store_rc rc, uint64_t first, uint64_t last)
+/* Returns the result `rc` of a local read of first..last, or STORE_AGAIN if the disk lacks a message there.
+ */
+static enum store_rc result_or_retry_if_local_gap(struct tier *t, enum store_rc rc, uint64_t first,
+                                                  uint64_t last)
 {
-    return rc != STORE_AGAIN && tier_read_skipped_gap(t, (struct store_range){first, last}) ? STORE_AGAIN
-                                                                                            : rc;
+    return rc != STORE_AGAIN && tier_has_local_read_missed_message(t, (struct store_range){first, last})
+               ? STORE_AGAIN
+               : rc;
 }
 
 enum store_rc tier_load_msg(struct store *s, uint64_t seq, struct store_msg *m)
@@ -204,7 +207,7 @@ enum store_rc tier_load_msg(struct store *s, uint64_t seq, struct store_msg *m)
     if (seq == 0 && t->manifest.remote_msgs > 0)
         return tier_next(s, STORE_ALL, 1, m, NULL);
     if (seq == 0 || seq > t->manifest.split)
-        return result_unless_gap(t, store_load(t->local, seq, m), seq, seq);
+        return result_or_retry_if_local_gap(t, store_load(t->local, seq, m), seq, seq);
     enum store_rc rc = find_one(t, seq, &hit);
     return rc == STORE_OK ? tier_want_message(t, hit.segment, hit.entry, NULL, m) : rc;
 }
@@ -216,7 +219,7 @@ enum store_rc tier_subject_at(struct store *s, uint64_t seq, slice *subject)
     if (!tier_may_read(t, seq == 0 ? 0 : UINT64_MAX))
         return STORE_AGAIN;
     if (seq == 0 || seq > t->manifest.split)
-        return result_unless_gap(t, store_subject_at(t->local, seq, subject), seq, seq);
+        return result_or_retry_if_local_gap(t, store_subject_at(t->local, seq, subject), seq, seq);
     enum store_rc rc = find_one(t, seq, &hit);
     if (rc == STORE_OK)
         *subject = hit.segment->index->subjects[hit.entry->subject].text;
@@ -228,7 +231,7 @@ enum store_rc tier_load_last(struct store *s, slice filter, struct store_msg *m)
     struct tier *t = tier_of(s);
     const struct store_filter f = {.subjects = &filter, .count = 1};
     enum store_rc rc = tier_may_read(t, UINT64_MAX) ? store_load_last(t->local, filter, m) : STORE_AGAIN;
-    rc = result_unless_gap(t, rc, rc == STORE_OK ? m->seq : 0, UINT64_MAX);
+    rc = result_or_retry_if_local_gap(t, rc, rc == STORE_OK ? m->seq : 0, UINT64_MAX);
     if ((rc != STORE_NOT_FOUND && rc != STORE_EOF) || t->manifest.remote_msgs == 0)
         return rc;
     if (tier_plain_filter(f).count == 0)
@@ -247,7 +250,7 @@ enum store_rc tier_next(struct store *s, struct store_filter f, uint64_t from, s
         return rc;
     uint64_t passed = 0;
     rc = store_next(t->local, f, max_u64(from, t->manifest.split + 1), m, &passed);
-    rc = result_unless_gap(t, rc, from, rc == STORE_OK ? m->seq : UINT64_MAX);
+    rc = result_or_retry_if_local_gap(t, rc, from, rc == STORE_OK ? m->seq : UINT64_MAX);
     if (skip != NULL && rc == STORE_EOF)
         *skip = passed;
     return rc;
@@ -259,7 +262,7 @@ enum store_rc tier_prev(struct store *s, struct store_filter f, uint64_t from, s
     struct tier *t = tier_of(s);
     struct store_state st;
     enum store_rc rc = tier_may_read(t, UINT64_MAX) ? store_prev(t->local, f, from, m, skip) : STORE_AGAIN;
-    rc = result_unless_gap(t, rc, rc == STORE_OK ? m->seq : 0, from);
+    rc = result_or_retry_if_local_gap(t, rc, rc == STORE_OK ? m->seq : 0, from);
     if (rc != STORE_EOF)
         return rc;
     tier_state(s, &st);
@@ -268,14 +271,15 @@ enum store_rc tier_prev(struct store *s, struct store_filter f, uint64_t from, s
     return previous_remote(t, f, from, m);
 }
 
-/* Near a gap the batch has one message at most. */
+/* Near messages that the local store lacks, this returns at most one message. */
 static enum store_rc read_local_batch(struct tier *t, struct store_filter f, uint64_t from,
                                       struct store_msg *out, size_t max, size_t *count, uint64_t *next)
 {
     enum store_rc rc = store_batch(t->local, f, max_u64(from, t->manifest.split + 1), out, max, count, next);
-    if (!tier_read_skipped_gap(t, (struct store_range){from, rc == STORE_EOF ? UINT64_MAX : *next}))
+    if (!tier_has_local_read_missed_message(t,
+                                            (struct store_range){from, rc == STORE_EOF ? UINT64_MAX : *next}))
         return rc;
-    *count = *count > 0 && !tier_read_skipped_gap(t, (struct store_range){from, out->seq});
+    *count = *count > 0 && !tier_has_local_read_missed_message(t, (struct store_range){from, out->seq});
     *next = *count > 0 ? out->seq + 1 : from;
     return *count > 0 ? STORE_OK : STORE_AGAIN;
 }

@@ -408,7 +408,7 @@ static int64_t rename_to_stage(const struct reaping *r, char stage, int64_t time
                : RETRY_LONG;
 }
 
-/* Renames a deleted stream's note to show that its grace period has begun, of which `counted` has passed. */
+/* Renames a deleted stream's file in `deleted` to show that its grace period has run for `counted` ns. */
 static int64_t begin_grace_period(const struct reaping *r, int64_t since, int64_t counted)
 {
     char suffix[24];
@@ -478,14 +478,14 @@ static int64_t execute_note(struct reaping *r, int64_t grace)
                                                 : RETRY_LONG;
 }
 
-static int64_t counting_interval(int64_t grace)
+static int64_t grace_period_update_interval(int64_t grace)
 {
     return (int64_t)min_u64((uint64_t)grace / 16, BUCKET_LATE_NS);
 }
 
-/* Adds `elapsed` to the running time of a note in its grace period. Returns how long to wait, or -1 if that
- * time is complete. */
-static int64_t count_running_time(const struct reaping *r, int64_t grace, int64_t elapsed)
+/* Adds `elapsed` to the time that a deleted stream has spent in its grace period. Returns how long to wait,
+ * or -1 if the period is over. */
+static int64_t advance_deleted_stream_grace_period(const struct reaping *r, int64_t grace, int64_t elapsed)
 {
     const char *suffix = strchr(r->name, '=');
     int64_t counted = suffix != NULL ? strtoll(suffix + 1, NULL, 10) : 0;
@@ -495,7 +495,7 @@ static int64_t count_running_time(const struct reaping *r, int64_t grace, int64_
     return elapsed > 0
                ? begin_grace_period(
                      r, r->time, counted + (int64_t)min_u64((uint64_t)elapsed, (uint64_t)(grace - counted)))
-               : counting_interval(grace);
+               : grace_period_update_interval(grace);
 }
 
 static int64_t run_note(struct tier_service *s, const char *dir, const char *name, int64_t elapsed)
@@ -509,7 +509,7 @@ static int64_t run_note(struct tier_service *s, const char *dir, const char *nam
     int64_t wait = awaits_objections(&r) ? CLAIM_OBJECTION_NS : r.stage == '+' ? grace : 0;
     int64_t pause = is_unmarked(&r) ? 0 : wrap_add(wrap_sub(r.time, r.wall), wait);
     if (r.stage == '+' && !is_unmarked(&r) && !awaits_objections(&r)) {
-        int64_t uncounted = count_running_time(&r, grace, elapsed);
+        int64_t uncounted = advance_deleted_stream_grace_period(&r, grace, elapsed);
         if (uncounted >= 0)
             return uncounted;
     }
@@ -531,7 +531,7 @@ int64_t reaper_run(struct tier_service *s)
     SCOPED_FILES l = {};
     int64_t soonest = TIER_NEVER, now = env_mono_ns(s->env);
     /* Time in which no deleted stream was in its grace period does not count. */
-    int64_t interval = counting_interval(atomic_load(&s->grace)),
+    int64_t interval = grace_period_update_interval(atomic_load(&s->grace)),
             elapsed = s->counted_at != 0 ? now - s->counted_at : 0;
     elapsed =
         elapsed < interval ? 0 : (int64_t)min_u64((uint64_t)elapsed, 2 * (uint64_t)interval + NS_PER_SECOND);

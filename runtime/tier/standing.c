@@ -18,7 +18,7 @@ struct audit {
     bool is_marked; /* A clone has marked the stream as deleted. */
     bool is_disputed;
     bool is_brief;
-    bool vets, is_outdated; /* The audit looks for a later history; and it has found one. */
+    bool vets, is_outdated; /* Whether to look for a later history in the bucket, and the result. */
     /* For the skip command: the segment that may be lost, the position of its index, and whether this stream
      * may write to the bucket. */
     struct tier_object segment;
@@ -137,7 +137,7 @@ static bool run_audit(struct tier_job *job)
     struct bucket_error e;
     if (a->vets && a->verdict > CLAIM_HOLDS &&
         !claim_find_later_history(s, &a->claim, a->verdict, &a->is_outdated, &e))
-        a->is_outdated = true; /* The bucket is unreadable, so assume that until the next audit. */
+        a->is_outdated = true; /* The bucket is unreadable, so assume the worst for now. */
     return a->verdict == CLAIM_HOLDS && claim_find_dispute(s, &a->claim, &a->is_disputed, &job->error) &&
            (a->claim.tip.version == 0 ||
             claim_find_marker(s, &a->claim, CLAIM_DELETED, &a->is_marked, &job->error));
@@ -158,8 +158,8 @@ static void apply_full_audit_result(struct tier *t, const struct audit *a)
     l->is_disputed = a->is_disputed;
 }
 
-/* Lets the publishes go on that have waited for the first check of the bucket's history. */
-static void end_wait_for_verdict(struct tier *t)
+/* Resumes the publishes that have waited for the first check of the bucket's history. */
+static void end_wait_for_first_bucket_check(struct tier *t)
 {
     if (!t->leading.has_verdict)
         t->options.hooks.ready(t->options.hooks.ctx);
@@ -185,7 +185,7 @@ static void on_audit_done(struct tier_job *job)
         l->is_outdated = a.is_outdated;
         t->is_vetted |= a.job.ok;
     }
-    end_wait_for_verdict(t);
+    end_wait_for_first_bucket_check(t);
     l->disputes = l->proven_since != 0 && a.verdict == CLAIM_OVERTAKEN;
     l->revives |= a.is_marked;
     if (a.job.ok && !a.is_brief)
@@ -348,26 +348,28 @@ static bool has_claim(const struct tier *t)
            (t->settings.on || m->count + m->garbage_count + m->checkpoint.version + m->pending.version != 0);
 }
 
-static bool awaits_first_audit(const struct tier *t)
+static bool is_first_bucket_check_pending(const struct tier *t)
 {
     return !t->is_vetted && !t->leading.has_verdict;
 }
 
-void tier_time_out_first_audit(struct tier *t)
+void tier_time_out_first_bucket_check(struct tier *t)
 {
     struct tier_leading *l = &t->leading;
-    if (!awaits_first_audit(t))
+    if (!is_first_bucket_check_pending(t))
         return;
     l->verdict_by = l->verdict_by != 0 ? l->verdict_by : t->view.now + TIER_STALL_NS / 2;
     if (!has_claim(t) || !tier_is_writer(t) || tier_is_time(t, l->verdict_by))
-        end_wait_for_verdict(t);
+        end_wait_for_first_bucket_check(t);
 }
 
-enum store_rc tier_admit(const struct tier *t)
+enum store_rc tier_check_publish_admission(const struct tier *t)
 {
     if (t->is_vetted || !t->settings.on || !has_claim(t) || !tier_is_writer(t))
         return STORE_OK;
-    return awaits_first_audit(t) ? STORE_AGAIN : t->leading.is_outdated ? STORE_OLD_UPDATE : STORE_OK;
+    return is_first_bucket_check_pending(t) ? STORE_AGAIN
+           : t->leading.is_outdated         ? STORE_OLD_UPDATE
+                                            : STORE_OK;
 }
 
 bool tier_standing_step(struct tier *t)

@@ -249,7 +249,7 @@ void tier_observe(struct tier *t)
     t->fold_at = 0;
     t->changes++;
     tier_drop_merged(t);
-    tier_set_clock(t);
+    tier_resume_grace_period_clock(t);
 }
 
 /* ---- lifecycle ---- */
@@ -304,7 +304,7 @@ static bool has_unencrypted_segment(const struct manifest *m)
 /* Creates the file TIER_WITNESS, which says that a manifest exists, if one was loaded. Returns STORE_CORRUPT
  * if the manifest is gone, and that file or the mark in meta.inf is left. A replica goes on, because it gets
  * its manifest back from its Raft snapshot and log. */
-static enum store_rc check_witness_file(const struct tier *t)
+static enum store_rc check_manifest_is_not_lost(const struct tier *t)
 {
     struct disk *disk = t->service->env->disk;
     const char *dir = t->options.host.dir;
@@ -316,7 +316,8 @@ static enum store_rc check_witness_file(const struct tier *t)
         tier_file_find(disk, dir, TIER_CONSENT) == STORE_OK)
         return STORE_OK;
     bool had_manifest = tier_file_find(disk, dir, TIER_WITNESS) == STORE_OK;
-    rc = had_manifest || local_state(t).first <= 1 ? STORE_OK : store_meta_is_marked(t->local, &had_manifest);
+    rc = had_manifest || local_state(t).first <= 1 ? STORE_OK
+                                                   : store_meta_has_tier_mark(t->local, &had_manifest);
     if (!had_manifest)
         return rc;
     tier_log(t, 3,
@@ -327,13 +328,13 @@ static enum store_rc check_witness_file(const struct tier *t)
     return STORE_CORRUPT;
 }
 
-/* Marks an R1 stream's meta.inf once tier.db is durable. No stream opens without meta.inf. */
-static void mark_meta(struct tier *t)
+/* Marks in an R1 stream's meta.inf that a durable tier.db exists, so that its loss is noticed. */
+static void add_tier_mark_to_meta_inf(struct tier *t)
 {
     if (t->saving.has_marked || t->view.replicated || t->view.busy || t->saving.saved_version == 0)
         return;
     t->saving.has_marked = true;
-    enum store_rc rc = store_mark_meta(t->local);
+    enum store_rc rc = store_add_tier_mark_to_meta(t->local);
     if (rc != STORE_OK)
         tier_log(t, 2, "cannot mark \"%s/meta.inf\" before its next start or update: %s", t->options.host.dir,
                  store_rc_text(rc));
@@ -350,7 +351,7 @@ enum store_rc tier_open(const struct tier_options *o, struct tier **out)
                      ? "it is missing"
                      : tier_stored_error(rc));
     else
-        rc = check_witness_file(t);
+        rc = check_manifest_is_not_lost(t);
     bool has_history = t->manifest.version > 0 || rc == STORE_CORRUPT;
     if (rc == STORE_CORRUPT && o->replicated) { /* The Raft snapshot and log have the same manifest. */
         tier_observe(t);
@@ -489,7 +490,7 @@ int64_t tier_turn(struct tier *t, const struct tier_view *view)
     t->view = *view;
     t->due = t->recall_waits ? view->now + RECALL_RETRY_NS : TIER_NEVER;
     if (view->leads)
-        tier_time_out_first_audit(t);
+        tier_time_out_first_bucket_check(t);
     if (t->saving.rolled_back)
         return view->now + NS_PER_SECOND;
     if (!view->busy) {
@@ -506,7 +507,7 @@ int64_t tier_turn(struct tier *t, const struct tier_view *view)
     tier_members_turn(t);
     tier_fetch_turn(t);
     tier_save_turn(t);
-    mark_meta(t);
+    add_tier_mark_to_meta_inf(t);
     if (t->queued != NULL)
         submit_queued(t);
     return t->due;
@@ -577,12 +578,12 @@ static bool has_stale_remote_segment(const struct tier *t)
 }
 
 /* Returns whether tier_folded_subjects extrapolates from a sample. */
-static bool samples_subjects(const struct manifest *m)
+static bool is_subject_count_extrapolated(const struct manifest *m)
 {
     return m->folding.shift > 0 && m->folding.segments > 0 && m->remote_msgs > 0;
 }
 
-bool tier_is_recounting(struct tier *t)
+bool tier_is_recounting_messages(struct tier *t)
 {
     enum { STALE_AWAITED = 16 }; /* Loading more indexes would exceed a request's timeout. */
     return t->manifest.stale_count <= STALE_AWAITED && has_stale_remote_segment(t) &&
@@ -594,29 +595,30 @@ void tier_status(struct tier *t, struct tier_status *out)
 {
     const struct manifest *m = &t->manifest;
     bool waits = t->leading.waiting_seq > m->uploaded;
-    *out = (struct tier_status){.state = tier_is_recovering(t)                ? "recovering"
-                                         : t->settings.on && !t->recall_waits ? "on"
-                                         : m->count > 0                       ? "recalling"
-                                                                              : "off",
-                                .prefix = m->prefix,
-                                .borrowed = m->borrowed > 0 && m->standing == TIER_WRITER,
-                                .read_only = !tier_is_writer(t) || t->leading.refused,
-                                .is_estimate = has_stale_remote_segment(t) || samples_subjects(m),
-                                .version = m->version,
-                                .recoveries = m->recoveries,
-                                .segments = m->count,
-                                .manifest_bytes = manifest_size(m),
-                                .garbage = m->garbage_count,
-                                .local_bytes = local_state(t).bytes,
-                                .remote_bytes = m->remote_bytes,
-                                .remote_msgs = m->remote_msgs,
-                                .uploaded = m->uploaded,
-                                .checkpointed = is_checkpointed(t),
-                                .pending_bytes = t->settings.on ? tier_pending_bytes(t) : 0,
-                                .lag = waits ? env_mono_ns(t->service->env) - t->leading.waiting_since : 0,
-                                .cache_hits = t->cache_hits,
-                                .cache_misses = t->cache_misses,
-                                .errors = t->errors};
+    *out =
+        (struct tier_status){.state = tier_is_recovering(t)                ? "recovering"
+                                      : t->settings.on && !t->recall_waits ? "on"
+                                      : m->count > 0                       ? "recalling"
+                                                                           : "off",
+                             .prefix = m->prefix,
+                             .borrowed = m->borrowed > 0 && m->standing == TIER_WRITER,
+                             .read_only = !tier_is_writer(t) || t->leading.refused,
+                             .is_estimate = has_stale_remote_segment(t) || is_subject_count_extrapolated(m),
+                             .version = m->version,
+                             .recoveries = m->recoveries,
+                             .segments = m->count,
+                             .manifest_bytes = manifest_size(m),
+                             .garbage = m->garbage_count,
+                             .local_bytes = local_state(t).bytes,
+                             .remote_bytes = m->remote_bytes,
+                             .remote_msgs = m->remote_msgs,
+                             .uploaded = m->uploaded,
+                             .checkpointed = is_checkpointed(t),
+                             .pending_bytes = t->settings.on ? tier_pending_bytes(t) : 0,
+                             .lag = waits ? env_mono_ns(t->service->env) - t->leading.waiting_since : 0,
+                             .cache_hits = t->cache_hits,
+                             .cache_misses = t->cache_misses,
+                             .errors = t->errors};
     for (size_t i = 0; i < m->count; i++)
         out->object_bytes +=
             (uint64_t)m->segments[i]->layout.index_at + m->segments[i]->layout.index_len + SEGMENT_TRAILER;
@@ -644,8 +646,8 @@ void tier_status(struct tier *t, struct tier_status *out)
         if (t->troubles[i].backoff.failures > 0 && (!has_left || i == TIER_SAVING))
             out->error = t->troubles[i].error.text;
     }
-    if (tier_awaited_segment(t) != NULL)
-        out->error = tier_explain_wait(t, tier_awaited_segment(t));
+    if (tier_find_awaited_lost_segment(t) != NULL)
+        out->error = tier_describe_lost_segment_wait(t, tier_find_awaited_lost_segment(t));
     if (t->leading.is_outdated && t->leading.seizing_since == 0)
         out->error = TIER_OUTDATED_TEXT;
     if (t->leading.seizing_since != 0 && t->inspecting && t->troubles[TIER_INSPECTING].backoff.failures == 0)

@@ -132,12 +132,12 @@ enum store_rc tier_prepare_remove(struct tier *, uint64_t seq);
 #define TIER_OUTDATED_TEXT                                                                            \
     "is read-only, because its tier has a newer checkpoint than this store; choose with `midge tier " \
     "recover --replace` or `midge tier take-over`"
-/* Returns STORE_OK if the leader may take a message. Returns STORE_AGAIN for a few seconds while it checks
- * that its store is no outdated snapshot, and STORE_OLD_UPDATE if it is one. */
-enum store_rc tier_admit(const struct tier *);
+/* Returns STORE_OK if the leader may accept a message. Returns STORE_AGAIN for a few seconds while it checks
+ * whether its store was restored from an outdated disk snapshot, and STORE_OLD_UPDATE if it was. */
+enum store_rc tier_check_publish_admission(const struct tier *);
 /* Returns whether the store's counts are too high until indexes have been loaded, which will happen soon.
  * hooks.ready is called then, or when a download fails. */
-bool tier_is_recounting(struct tier *);
+bool tier_is_recounting_messages(struct tier *);
 /* Returns true if the read that has just returned STORE_AGAIN waits for an object that has been unreadable
  * for seconds. A request should then fail, while a consumer keeps waiting. */
 bool tier_is_stalled(const struct tier *);

@@ -195,7 +195,7 @@ struct tier {
     /* The time by which a running original of a cloned stream would have objected to this process (claim.h).
      * It is 0 until this process has linked a checkpoint. */
     int64_t unopposed_at;
-    bool is_vetted; /* This process has found that the store is no outdated snapshot. */
+    bool is_vetted; /* This process has verified that the bucket has no later history than the store. */
     /* The stream's running time (garbage.c) was `clock` at the monotonic time `clock_at`. */
     int64_t clock, clock_at;
     uint64_t loaded_version; /* The version of the manifest in tier.db when the tier was opened. */
@@ -235,7 +235,7 @@ struct tier {
     struct tier_leading leading;
     struct tier_members members;
     struct tier_trouble troubles[TIER_ACTIVITIES];
-    struct bucket_error wait_text; /* see tier_explain_wait */
+    struct bucket_error wait_text; /* see tier_describe_lost_segment_wait */
     uint64_t cache_hits, cache_misses, errors;
     char texts[];
 };
@@ -396,8 +396,8 @@ void census_sweep(struct tier *, bool all);
 bool tier_is_writer(const struct tier *);
 /* Returns why the stream is read-only although the operator wants it writable, or NULL. */
 const char *tier_standing_problem(const struct tier *);
-/* Ends the leader's wait for its first audit (tier_admit) when that has taken too long. */
-void tier_time_out_first_audit(struct tier *);
+/* Stops holding back publishes if the leader's first check of the bucket has taken too long. */
+void tier_time_out_first_bucket_check(struct tier *);
 /* Returns whether the leader may upload, evict and delete in this turn. */
 bool tier_standing_step(struct tier *);
 /* Returns this stream's claim to write to the bucket (claim.h). The caller frees tier_claim.own. */
@@ -420,7 +420,7 @@ uint64_t tier_owner_token(const struct tier *);
 size_t tier_inspect(struct tier *, size_t from, size_t to, int64_t since);
 /* Returns whether the segment's object is lost, and the disk may lack some of its messages. The stream then
  * waits until the object is back, or the operator skips it. */
-bool tier_awaits_object(struct tier *, const struct tier_segment *);
+bool tier_must_wait_for_lost_object(struct tier *, const struct tier_segment *);
 /* Returns whether the segment's object is lost, and the disk's messages may replace it. */
 bool tier_can_repair(struct tier *, const struct tier_segment *);
 
@@ -435,17 +435,17 @@ void tier_compare_turn(struct tier *);
 /* Returns the position after the newest incomplete segment. */
 size_t tier_end_of_incomplete(const struct tier *);
 /* Compares damage that the local store has found since the last call with the segments. */
-void tier_notice_damage(struct tier *);
-bool tier_disk_may_lack(struct tier *, const struct tier_segment *);
+void tier_compare_new_damage_to_segments(struct tier *);
+bool tier_disk_may_lack_segment_messages(struct tier *, const struct tier_segment *);
 /* Returns whether a count or a search from this sequence on has to wait for an eviction. */
 bool tier_awaits_eviction(struct tier *, uint64_t from);
 /* Returns whether a read of the local store has passed a message in this range that only a segment may have.
  * Sets tier.stalled. */
-bool tier_read_skipped_gap(struct tier *, struct store_range);
-/* Returns a segment for which tier_awaits_object holds, or NULL. */
-const struct tier_segment *tier_awaited_segment(struct tier *);
+bool tier_has_local_read_missed_message(struct tier *, struct store_range);
+/* Returns a segment for which tier_must_wait_for_lost_object holds, or NULL. */
+const struct tier_segment *tier_find_awaited_lost_segment(struct tier *);
 /* Returns the text that explains why the stream waits for this segment. It is valid until the next call. */
-const char *tier_explain_wait(struct tier *, const struct tier_segment *);
+const char *tier_describe_lost_segment_wait(struct tier *, const struct tier_segment *);
 
 /* Returns whether reads wait for an eviction (see tier_awaits_eviction) that keeps failing. */
 bool tier_eviction_fails(struct tier *);
@@ -459,7 +459,8 @@ void tier_members_turn(struct tier *);
 /* ---- read.c ---- */
 
 /* Every read starts with this call, and returns STORE_AGAIN if it returns false. `from` is the lowest
- * sequence on which its result depends, or UINT64_MAX if the read ends with tier_read_skipped_gap. */
+ * sequence on which its result depends, or UINT64_MAX if the read ends with
+ * tier_has_local_read_missed_message. */
 bool tier_may_read(struct tier *, uint64_t from);
 /* Returns STORE_ALL for any filter that matches everything. */
 struct store_filter tier_plain_filter(struct store_filter);
@@ -556,16 +557,16 @@ static inline bool tier_reclaims(const struct tier *t, const struct tier_garbage
     return max_u64(g->since, g->object.version) <= t->settings.reclaim;
 }
 void tier_collect_garbage(struct tier *);
-/* Returns the stream's running time, in which grace periods are counted. */
-static inline int64_t tier_clock(const struct tier *t)
+/* Returns the time on the clock for grace periods, which advances only while the stream is open. */
+static inline int64_t tier_grace_period_clock(const struct tier *t)
 {
     return wrap_add(t->clock, t->view.now - t->clock_at);
 }
-/* Continues the running time from the manifest's last release of garbage. */
-void tier_set_clock(struct tier *);
+/* Resumes the clock for grace periods from the last time that the manifest has recorded. */
+void tier_resume_grace_period_clock(struct tier *);
 /* Returns whether a checkpoint has to record the running time, because a restart would lose too much of it.
  */
-bool tier_clock_needs_checkpoint(struct tier *);
+bool tier_grace_clock_needs_checkpoint(struct tier *);
 
 /* Advances a recovery: loads the checkpoint of the stream's origin, and proposes its manifest. */
 void tier_adopt_step(struct tier *);

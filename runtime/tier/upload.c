@@ -389,7 +389,7 @@ void upload_start_checkpoint(struct tier *t, bool always)
         u->checkpoint.failed |= config.failed;
         buf_uv(&u->fields, frozen != NULL ? frozen->of : m->version);
         buf_u32(&u->fields, digest);
-        buf_sv(&u->fields, tier_clock(t) | 1);
+        buf_sv(&u->fields, tier_grace_period_clock(t) | 1);
         buf_u8(&u->fields, should_keep_previous_checkpoint(t, m));
         start_job(t, u, ENCODING);
     }
@@ -500,7 +500,7 @@ static void put_when_announced(struct tier *t, struct upload *u)
     start_job(t, u, PUTTING);
 }
 
-/* Proposes the next record for the oldest upload. A wave is announced early, as it is rarely empty. */
+/* Proposes the oldest upload's next record. A wave's BEGIN goes early, because a wave is rarely empty. */
 static void propose_next(struct tier *t, const struct upload *u)
 {
     const struct manifest *m = &t->manifest;
@@ -514,8 +514,8 @@ static void propose_next(struct tier *t, const struct upload *u)
     }
 }
 
-/* Starts the next segment of the wave, if that leaves room for another stream's. */
-static void extend_wave(struct tier *t)
+/* Starts the wave's next upload, if the server's upload budget still has room for another stream. */
+static void start_next_upload_of_wave(struct tier *t)
 {
     struct ledger *room = &t->service->uploads;
     struct upload *last = t->leading.upload;
@@ -550,7 +550,7 @@ void upload_step(struct tier *t)
             put_when_announced(t, u);
     }
     if (t->leading.upload != NULL)
-        extend_wave(t);
+        start_next_upload_of_wave(t);
 }
 
 /* Returns whether the manifest no longer expects the upload `u` or a later one of its wave. That happens when

@@ -256,10 +256,12 @@ static const char *check_origin(const struct seen *h, bool tls, const struct web
     return s->origin_count == 0 ? NULL : "not in the allowed list";
 }
 
-/* A browser sends its cookies and its certificate for any page, and lets any page reach this machine. This
- * function keeps a page of another site from logging in by those. */
-static void distrust_foreign_page(const struct seen *h, bool tls, const struct websocket_settings *s,
-                                  struct websocket_request *out)
+/* A browser sends its cookies and client certificate on behalf of any web page, and lets any page reach this
+ * machine. This function keeps another site's page from logging in by cookie, certificate or local address.
+ */
+static void restrict_login_of_cross_site_page(const struct seen *h, bool tls,
+                                              const struct websocket_settings *s,
+                                              struct websocket_request *out)
 {
     const slice text = h->origin.len > 0 ? h->origin : h->ws_origin;
     struct websocket_origin from, own;
@@ -282,7 +284,8 @@ static void distrust_foreign_page(const struct seen *h, bool tls, const struct w
         out->needs_secret = "it comes from a page of another site; list that in websocket.allowed_origins";
 }
 
-const char *websocket_check_sender(slice host, slice origin, bool tls, const struct websocket_settings *s)
+const char *websocket_check_post_origin(slice host, slice origin, bool tls,
+                                        const struct websocket_settings *s)
 {
     const struct seen h = {.host = host};
     struct websocket_origin from;
@@ -400,7 +403,8 @@ void websocket_validate(slice head, bool tls, const struct websocket_settings *s
     *out = (struct websocket_request){.status = 0};
     if (!read_head(head, s, &h))
         return;
-    /* A proxy would keep the connection for a POST, but handshake_timeout ends it unannounced. */
+    /* No keep-alive if POSTs are taken: a proxy would reuse the connection, which handshake_timeout closes.
+     */
     out->keep_alive = h.keep_alive && !h.has_body && !s->takes_posts;
     if (asks_for_file(&h, s)) {
         out->file = websocket_site_find(s->site, without_query(h.target));
@@ -436,7 +440,7 @@ void websocket_validate(slice head, bool tls, const struct websocket_settings *s
         .max_payload = s->max_payload,
     };
     memcpy(out->cookies, h.cookies, sizeof out->cookies);
-    distrust_foreign_page(&h, tls, s, out);
+    restrict_login_of_cross_site_page(&h, tls, s, out);
 }
 
 /* ---- the response ---- */

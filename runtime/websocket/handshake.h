@@ -94,7 +94,8 @@ void websocket_validate(slice head, bool tls, const struct websocket_settings *s
 
 /* Returns NULL if a POST with these Host and Origin headers may publish, and otherwise the reason. Browsers
  * send an Origin with every POST, and other senders send none. */
-const char *websocket_check_sender(slice host, slice origin, bool tls, const struct websocket_settings *s);
+const char *websocket_check_post_origin(slice host, slice origin, bool tls,
+                                        const struct websocket_settings *s);
 
 /* Writes the 101 response for a valid request to `out`. Returns its length, or 0 if the accept key cannot
  * be computed. The output is complete only if that length is at most `cap`. */

@@ -121,23 +121,23 @@ static void send_file(struct websocket_upgrade *d, const struct websocket_reques
         end(d, LINGER_NS);
 }
 
-static void open_request(struct websocket_upgrade *d, const struct websocket_request *r)
+static void pass_request_to_open_callback(struct websocket_upgrade *d, const struct websocket_request *r)
 {
     d->host->open(d->host->ctx, d, r);
     if (!d->conn.closing)
         end(d, 0);
 }
 
-/* The HTTP client also gets a POST whose head is bad, so that a connection's first request has the same
- * errors as its later ones. */
-static bool begins_post(const struct websocket_upgrade *d, slice in)
+/* Returns whether the input begins a POST. Even a malformed POST goes to the HTTP publisher, so that a
+ * connection's first request gets the same errors as its later ones. */
+static bool is_start_of_post_request(const struct websocket_upgrade *d, slice in)
 {
     const size_t blank = slice_starts(in, SLICE_LIT("\r\n")) ? 2 : slice_starts(in, SLICE_LIT("\n"));
     return d->host->config(d->host->ctx)->s.takes_posts &&
            slice_starts(slice_from(in, blank), SLICE_LIT("POST "));
 }
 
-void websocket_upgrade_peer(const struct websocket_upgrade *d, char text[INET6_ADDRSTRLEN])
+void websocket_upgrade_format_peer_address(const struct websocket_upgrade *d, char text[INET6_ADDRSTRLEN])
 {
     net_peer_text(d->conn.pipe, text);
 }
@@ -147,7 +147,7 @@ static void validate(const struct websocket_upgrade *d, slice head, struct webso
                      struct websocket_request *r)
 {
     char peer[NET_ADDR_TEXT];
-    websocket_upgrade_peer(d, peer);
+    websocket_upgrade_format_peer_address(d, peer);
     settings.on_loopback |= websocket_is_loopback(slice_str(peer));
     websocket_validate(head, d->conn.tls != NULL, &settings, r);
 }
@@ -160,7 +160,7 @@ static size_t on_bytes(struct net_conn *c, slice in)
     const struct websocket_upgrade_config *config = d->host->config(d->host->ctx);
     size_t len = websocket_head_end(in, d->seen);
     struct websocket_request r;
-    const bool is_post = begins_post(d, in);
+    const bool is_post = is_start_of_post_request(d, in);
     d->seen = in.len;
     if (len == 0 && !is_post && !websocket_may_begin(slice_first(in, BEGIN_MAX))) {
         refuse_malformed_http(d);
@@ -195,7 +195,7 @@ static size_t on_bytes(struct net_conn *c, slice in)
         end(d, 0);
         return in.len;
     }
-    open_request(d, &r);
+    pass_request_to_open_callback(d, &r);
     return in.len;
 }
 
@@ -251,9 +251,9 @@ static void on_timeout(void *ctx)
     if (d->conn.tls != NULL && !net_tls_ready(d->conn.tls))
         log_failure(d, true, "i/o timeout");
     const slice begun = slice_make(d->conn.spill, d->conn.spill_len);
-    if (begins_post(d, begun))
-        open_request(d,
-                     &(struct websocket_request){.path = WEBSOCKET_POST, .unread = begun, .is_late = true});
+    if (is_start_of_post_request(d, begun))
+        pass_request_to_open_callback(
+            d, &(struct websocket_request){.path = WEBSOCKET_POST, .unread = begun, .is_late = true});
     else
         end(d, 0);
 }
@@ -288,7 +288,7 @@ static const struct net_conn_handler conn_handler = {.bytes = on_bytes,
 static struct websocket_upgrade *new_upgrade(const struct websocket_upgrade_host *h)
 {
     size_t size = (sizeof(struct websocket_upgrade) + OUTBOX_ALIGN - 1) / OUTBOX_ALIGN * OUTBOX_ALIGN;
-    struct websocket_upgrade *d = must_aligned(OUTBOX_ALIGN, size);
+    struct websocket_upgrade *d = must_aligned_alloc(OUTBOX_ALIGN, size);
     memset(d, 0, size);
     d->host = h;
     return d;
@@ -318,8 +318,9 @@ void websocket_accept(const struct websocket_upgrade_host *h, struct net_loop *l
         net_conn_start(&d->conn);
 }
 
-bool websocket_hand_over(struct websocket_upgrade *d, const struct websocket_request *r, struct net_conn *to,
-                         const struct net_conn_handler *handler, size_t max_pending)
+bool websocket_hand_socket_to_http_client(struct websocket_upgrade *d, const struct websocket_request *r,
+                                          struct net_conn *to, const struct net_conn_handler *handler,
+                                          size_t max_pending)
 {
     return net_conn_move_unread(to, &d->conn, handler, max_pending, r->unread);
 }
@@ -339,7 +340,7 @@ void websocket_take_back_socket(const struct websocket_upgrade_host *h, struct n
     net_conn_start(&d->conn);
 }
 
-void websocket_drain(const struct websocket_upgrade_host *h, struct net_conn *from)
+void websocket_discard_input_then_close(const struct websocket_upgrade_host *h, struct net_conn *from)
 {
     websocket_take_back_socket(h, from, SLICE_EMPTY);
 }

@@ -50,7 +50,7 @@ struct websocket_upgrade_host {
 void websocket_accept(const struct websocket_upgrade_host *h, struct net_loop *l, struct env_pipe *pipe);
 
 /* [from `open`] Formats the address of the peer. */
-void websocket_upgrade_peer(const struct websocket_upgrade *d, char text[INET6_ADDRSTRLEN]);
+void websocket_upgrade_format_peer_address(const struct websocket_upgrade *d, char text[INET6_ADDRSTRLEN]);
 
 /* [from `open`] Sends the 101 response, moves the connection into the uninitialized `to` (see
  * net_conn_move) and installs the WebSocket layer. Returns false on failure; the caller then still owns
@@ -60,14 +60,15 @@ bool websocket_upgrade_complete(struct websocket_upgrade *d, const struct websoc
                                 size_t max_pending);
 
 /* [from `open`] Like websocket_upgrade_complete for a POST. It sends nothing, and `to` reads the request. */
-bool websocket_hand_over(struct websocket_upgrade *d, const struct websocket_request *r, struct net_conn *to,
-                         const struct net_conn_handler *handler, size_t max_pending);
+bool websocket_hand_socket_to_http_client(struct websocket_upgrade *d, const struct websocket_request *r,
+                                          struct net_conn *to, const struct net_conn_handler *handler,
+                                          size_t max_pending);
 
-/* [the connection's loop] Both take the socket of a connection that websocket_hand_over has made, and close
- * that connection. If they fail, it stays as it is. websocket_take_back_socket goes on with the next request,
- * which begins with `unread`. websocket_drain discards input for a short time, because a close with unread
- * input resets the connection, and the peer may then lose the response. */
+/* [the connection's loop] Both take the socket of a connection that websocket_hand_socket_to_http_client has
+ * made, and close that connection. If they fail, it stays as it is. websocket_take_back_socket goes on with
+ * the next request, which begins with `unread`. websocket_discard_input_then_close discards input for a short
+ * time, because a close with unread input resets the connection, and the peer may then lose the response. */
 void websocket_take_back_socket(const struct websocket_upgrade_host *h, struct net_conn *from, slice unread);
-void websocket_drain(const struct websocket_upgrade_host *h, struct net_conn *from);
+void websocket_discard_input_then_close(const struct websocket_upgrade_host *h, struct net_conn *from);
 
 #endif

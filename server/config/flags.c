@@ -383,8 +383,8 @@ static void apply_mqtt(const struct flags *f, struct options *o)
         o->server_name = SLICE_LIT("midge");
 }
 
-/* --console and --http_publish make a WebSocket listener on loopback. That takes no login from a websocket
- * block without a port, whose credentials would admit clients that the client port refuses. */
+/* --console and --http_publish open a WebSocket listener on loopback. It ignores the credentials of a
+ * websocket block without a port, because they would admit clients that the client port refuses. */
 static void apply_loopback_listener(const struct flags *f, struct opt_websocket *w)
 {
     const int64_t console = f->values[FLAG_CONSOLE].set ? f->values[FLAG_CONSOLE].number : 0;

@@ -126,7 +126,7 @@ static void set_tls_defaults(struct opt_reader *r)
 static void set_defaults(struct opt_reader *r)
 {
     struct options *o = r->o;
-    opt_choose_hosts(r);
+    opt_choose_default_listen_hosts(r);
     opt_end_cluster(r);
     opt_end_gateway(r);
     opt_store_defaults(o, false);
@@ -165,7 +165,7 @@ static bool load(struct opt_reader *r, const struct flags *flags)
     }
     own_strings(r);
     set_defaults(r);
-    opt_find_private_ports(r);
+    opt_find_ports_refusing_public_peers(r);
     opt_add_notices(r);
     return true;
 }

@@ -349,9 +349,10 @@ struct options {
     /* Unix time: when the first certificate comes close to its expiry (base/problem.h), and that expiry. */
     int64_t tls_renew_by, tls_renewal_expiry;
 
-    /* Sets of 1 << opt_port_kind. The first has the ports whose host was not written. The second has those of
-     * them that have no login, and so refuse public addresses. The third has MQTT and leaf nodes, if only the
-     * WebSocket port would admit them from there without a login. */
+    /* These are sets of 1 << opt_port_kind. `unwritten_hosts` has the ports without a configured host, and
+     * `private_ports` those of them without a login, which refuse public addresses. `private_over_websocket`
+     * has MQTT and leaf nodes if only the WebSocket port would admit them from such addresses without a
+     * login. */
     unsigned unwritten_hosts, private_ports, private_over_websocket;
 
     /* listener and identity */
@@ -384,7 +385,7 @@ struct options {
     int64_t max_subscriptions;     /* a connection; 0: unlimited */
     int max_sub_tokens;            /* 0: unlimited */
     int32_t max_control_line;      /* 4096; below 0: as it stands in the file, and 4096 holds */
-    int32_t max_connect_line;      /* 0: the default; read it through options_connect_line */
+    int32_t max_connect_line;      /* 0: the default; read it through options_max_connect_line */
     int32_t max_payload;           /* 1 MiB; -1: unlimited */
     int64_t max_pending;           /* 64 MiB */
     int64_t max_traced_msg_len;    /* 0: unlimited */
@@ -501,9 +502,9 @@ bool options_websocket_skips_certificate(const struct options *o, const struct o
 /* Returns whether the WebSocket port admits a peer whose certificate this block, which may be NULL, refuses.
  */
 bool options_websocket_tls_is_weaker(const struct options *o, const struct opt_tls *own);
-/* Returns whether guard_websocket refuses NATS clients, or leaf nodes, on the WebSocket port, because MQTT
- * clients need a login and they would need none. */
-bool options_websocket_is_for_mqtt(const struct options *o, bool for_leaf);
+/* Returns whether guard_websocket refuses NATS clients (or with `for_leaf`, leaf nodes) on the WebSocket
+ * port. It does if MQTT clients need a login while those peers would need none. */
+bool options_websocket_admits_only_mqtt(const struct options *o, bool for_leaf);
 /* Returns whether dead_letter_subjects allows the account this subject. */
 bool options_allow_dead_letter(const struct options *, slice account, slice subject);
 

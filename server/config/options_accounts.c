@@ -112,7 +112,8 @@ bool opt_read_authorization(struct opt_reader *r, void *into, const struct cfg_e
     if (!opt_map(r, e->value, &map) || !opt_read_block(r, &opt_authorization_block, &a, map, NULL))
         return true; /* it has been told why */
     o->authorization = true;
-    o->blank_login = opt_is_blank(a.user) || opt_is_blank(a.password) || opt_is_blank(a.token);
+    o->blank_login =
+        opt_is_set_but_empty(a.user) || opt_is_set_but_empty(a.password) || opt_is_set_but_empty(a.token);
     o->user = a.user;
     o->password = a.password;
     o->token = a.token;

@@ -58,24 +58,24 @@ static void fail(struct key_check *c, const char *what, const char *before, cons
         c->error = text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
 }
 
-static void check_support(struct key_check *c, const char *what, enum nkey_alg alg)
+static void check_algorithm_is_supported(struct key_check *c, const char *what, enum nkey_alg alg)
 {
     if (nkey_why_unsupported(alg) != NULL)
         fail(c, what, "cannot be used: ", nkey_why_unsupported(alg));
 }
 
-/* Checks that the key's algorithm is allowed. No client could log in if that of a signing key were not. */
-static void check_allowed(struct key_check *c, const char *what, enum nkey_alg alg)
+/* Checks that the key's algorithm is allowed. With a disallowed signing key, no client could log in. */
+static void check_algorithm_is_allowed(struct key_check *c, const char *what, enum nkey_alg alg)
 {
-    check_support(c, what, alg);
+    check_algorithm_is_supported(c, what, alg);
     if ((c->o->refused_algorithms & 1u << alg) != 0)
         fail(c, what, "uses disallowed algorithm ", nkey_alg_name(alg));
 }
 
 static void check_callout(struct key_check *c, const struct callout_config *callout)
 {
-    check_allowed(c, "auth callout issuer", nkey_alg_of(callout->issuer));
-    check_support(c, "auth callout xkey", nkey_alg_of(callout->xkey));
+    check_algorithm_is_allowed(c, "auth callout issuer", nkey_alg_of(callout->issuer));
+    check_algorithm_is_supported(c, "auth callout xkey", nkey_alg_of(callout->xkey));
     if (nkey_alg_of(callout->xkey) == NKEY_X_WING && (c->o->refused_algorithms & ML_DSA) == ML_DSA)
         fail(c, "auth callout xkey", "is an X-Wing key, ", "but allowed_algorithms has no ML-DSA algorithm");
 }
@@ -85,19 +85,19 @@ const char *opt_check_algorithms(const struct options *o)
     struct key_check c = {.o = o};
     struct nkey_seed seed;
     for (size_t i = 0; i < o->operator.operator_count; i++)
-        check_allowed(&c, "operator", nkey_alg_of(o->operator.operators[i]->subject));
+        check_algorithm_is_allowed(&c, "operator", nkey_alg_of(o->operator.operators[i]->subject));
     for (size_t i = 0; i < o->operator.trusted_count; i++)
-        check_support(&c, "trusted key", nkey_alg_of(o->operator.trusted[i]));
+        check_algorithm_is_supported(&c, "trusted key", nkey_alg_of(o->operator.trusted[i]));
     for (size_t i = 0; i < o->user_count; i++)
-        check_support(&c, "user nkey", nkey_alg_of(o->users[i].nkey));
+        check_algorithm_is_supported(&c, "user nkey", nkey_alg_of(o->users[i].nkey));
     for (size_t i = 0; i < o->leafnodes.login_count; i++)
-        check_support(&c, "leafnode nkey", nkey_alg_of(o->leafnodes.logins[i].nkey));
+        check_algorithm_is_supported(&c, "leafnode nkey", nkey_alg_of(o->leafnodes.logins[i].nkey));
     for (size_t i = 0; i < o->leafnodes.remote_count; i++) {
         if (nkey_read_seed(o->leafnodes.remotes[i].seed, &seed))
-            check_support(&c, "remote leafnode nkey", seed.alg);
+            check_algorithm_is_supported(&c, "remote leafnode nkey", seed.alg);
     }
     for (size_t i = 0; i < o->proxies.count; i++)
-        check_support(&c, "proxy key", nkey_alg_of(o->proxies.items[i]));
+        check_algorithm_is_supported(&c, "proxy key", nkey_alg_of(o->proxies.items[i]));
     if (o->callout != NULL)
         check_callout(&c, o->callout);
     return c.error;
@@ -115,7 +115,7 @@ static bool needs_long_connect_line(const struct options *o)
     return yes;
 }
 
-uint32_t options_connect_line(const struct options *o)
+uint32_t options_max_connect_line(const struct options *o)
 {
     const uint32_t line = o->max_control_line > 0 ? (uint32_t)o->max_control_line : CONTROL_LINE;
     if (o->max_connect_line > 0)

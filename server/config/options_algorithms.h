@@ -10,6 +10,6 @@ bool opt_read_algorithms(struct opt_reader *r, void *into, const struct cfg_entr
 /* Returns an error if a configured key's algorithm is unsupported or not allowed, or NULL. */
 const char *opt_check_algorithms(const struct options *o);
 /* [pure] Returns the longest line that a client may send before it has logged in. */
-uint32_t options_connect_line(const struct options *o);
+uint32_t options_max_connect_line(const struct options *o);
 
 #endif

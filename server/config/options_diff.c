@@ -362,7 +362,7 @@ static void compare_list(struct compare *c, const char *key, const struct opt_li
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: %s", key);
 }
 
-static const char *check_level(bool is_strict, bool is_off)
+static const char *hardening_switch_text(bool is_strict, bool is_off)
 {
     return is_strict ? "true" : is_off ? "false" : "unset";
 }
@@ -372,10 +372,10 @@ static void compare_guards(struct compare *c)
     const struct hardening *a = &c->a->hardening, *b = &c->b->hardening;
     if (a->check_targets != b->check_targets || a->ignore_targets != b->ignore_targets)
         changed(c, OPTIONS_AREA_CLIENTS, "Reloaded: hardening.check_targets = %s",
-                check_level(b->check_targets, b->ignore_targets));
+                hardening_switch_text(b->check_targets, b->ignore_targets));
     if (a->check_reads != b->check_reads || a->ignore_reads != b->ignore_reads)
         changed(c, OPTIONS_AREA_CLIENTS, "Reloaded: hardening.check_reads = %s",
-                check_level(b->check_reads, b->ignore_reads));
+                hardening_switch_text(b->check_reads, b->ignore_reads));
     compare_list(c, "proxy_protocol_from", &c->a->proxy_senders, &c->b->proxy_senders);
     compare_list(c, "dead_letter_subjects", &c->a->dead_letter_subjects, &c->b->dead_letter_subjects);
 }
@@ -780,7 +780,7 @@ static void compare_jetstream(struct compare *c)
     const struct opt_jetstream *a = &c->a->jetstream, *b = &c->b->jetstream;
     if (a->enabled != b->enabled)
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream");
-    /* The domain is fixed with leaf connections or without a system account, which date from the start. */
+    /* The domain cannot be reloaded if the server has leaf node connections or no system account. */
     const struct opt_leafnodes *leafs = &c->b->leafnodes;
     if (leafs->port != 0 || leafs->remote_count > 0 || c->b->no_system_account)
         fixed_text(c, "JetStreamDomain", a->domain, b->domain);

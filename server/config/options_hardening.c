@@ -11,7 +11,7 @@
 
 /* ---- the keys ---- */
 
-static bool read_check(struct opt_reader *r, const struct cfg_entry *e, bool *strict, bool *off)
+static bool read_hardening_switch(struct opt_reader *r, const struct cfg_entry *e, bool *strict, bool *off)
 {
     if (!opt_bool(r, e->value, strict))
         return false;
@@ -22,13 +22,13 @@ static bool read_check(struct opt_reader *r, const struct cfg_entry *e, bool *st
 static bool set_check_targets(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     struct hardening *h = into;
-    return read_check(r, e, &h->check_targets, &h->ignore_targets);
+    return read_hardening_switch(r, e, &h->check_targets, &h->ignore_targets);
 }
 
 static bool set_check_reads(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     struct hardening *h = into;
-    return read_check(r, e, &h->check_reads, &h->ignore_reads);
+    return read_hardening_switch(r, e, &h->check_reads, &h->ignore_reads);
 }
 
 #define OPT_OWNER struct hardening
@@ -174,7 +174,7 @@ const char *opt_check_hardening(const struct options *o)
     if (o->prof_tls && (o->https_port == 0 || o->tls == NULL))
         return "prof_tls needs https, whose certificate it uses";
     const char *blank = opt_check_blank_logins(o);
-    return blank != NULL ? blank : opt_check_public_issuers(o);
+    return blank != NULL ? blank : opt_check_oidc_rules_open_to_anyone(o);
 }
 
 slice options_prof_host(const struct options *o)

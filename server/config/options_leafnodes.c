@@ -141,7 +141,7 @@ static bool set_authorization(struct opt_reader *r, void *into, const struct cfg
         return false;
     b->account = a.single.account;
     b->user_list = a.has_users;
-    b->blank_login = opt_is_blank(a.single.user) || opt_is_blank(a.single.password);
+    b->blank_login = opt_is_set_but_empty(a.single.user) || opt_is_set_but_empty(a.single.password);
     if (a.has_users && a.single.user.len > 0) {
         opt_error(r, e->value, "can not have a single user/pass and a users array");
     } else if (a.has_users && a.single.nkey.len > 0) {

@@ -48,7 +48,7 @@ static bool has_users(const struct options *o)
     return options_auth_required(o) && !has_only_system_users(o);
 }
 
-bool options_websocket_is_for_mqtt(const struct options *o, bool for_leaf)
+bool options_websocket_admits_only_mqtt(const struct options *o, bool for_leaf)
 {
     return o->hardening.guard_websocket && !o->websocket.by_flag && o->mqtt.l.port != 0 &&
            has_own_login(&o->mqtt.l) && o->websocket.l.port != 0 && !has_own_login(&o->websocket.l) &&
@@ -64,7 +64,7 @@ bool opt_websocket_admits_anonymous(const struct options *o)
 static void list_listeners(const struct options *o, struct listener all[KINDS])
 {
     bool users = has_users(o);
-    bool only_mqtt = options_websocket_is_for_mqtt(o, false);
+    bool only_mqtt = options_websocket_admits_only_mqtt(o, false);
     const struct opt_listener *mqtt = &o->mqtt.l, *ws = &o->websocket.l;
     const struct opt_leafnodes *leaf = &o->leafnodes;
     const struct opt_cluster *route = &o->cluster;
@@ -82,9 +82,9 @@ static void list_listeners(const struct options *o, struct listener all[KINDS])
 
 /* ---- credentials that a template has left empty ---- */
 
-static bool has_blank(slice user, slice password, slice token)
+static bool has_empty_credential(slice user, slice password, slice token)
 {
-    return opt_is_blank(user) || opt_is_blank(password) || opt_is_blank(token);
+    return opt_is_set_but_empty(user) || opt_is_set_but_empty(password) || opt_is_set_but_empty(token);
 }
 
 /* Returns whether an empty user, password or token stands in a block that applies to the listener. */
@@ -93,30 +93,30 @@ static bool has_blank_login(const struct options *o, enum kind kind)
     const struct opt_listener *own = kind == MQTT ? &o->mqtt.l : &o->websocket.l;
     switch (kind) {
     case ROUTE:
-        return has_blank(o->cluster.user, o->cluster.password, SLICE_EMPTY);
+        return has_empty_credential(o->cluster.user, o->cluster.password, SLICE_EMPTY);
     case GATEWAY:
-        return has_blank(o->gateway.user, o->gateway.password, SLICE_EMPTY);
+        return has_empty_credential(o->gateway.user, o->gateway.password, SLICE_EMPTY);
     case LEAF:
         return o->blank_login || o->leafnodes.blank_login;
     case NATS:
         return o->blank_login;
     default:
-        return o->blank_login || has_blank(own->user, own->password, own->token);
+        return o->blank_login || has_empty_credential(own->user, own->password, own->token);
     }
 }
 
-static slice name_if_blank(slice user, slice password)
+static slice user_if_password_is_empty(slice user, slice password)
 {
-    return opt_is_blank(password) ? user : SLICE_EMPTY;
+    return opt_is_set_but_empty(password) ? user : SLICE_EMPTY;
 }
 
 static slice server_user_with_blank_password(const struct options *o)
 {
     for (const struct user_config *u = o->users; u != NULL && u < o->users + o->user_count; u++) {
-        if (name_if_blank(u->user, u->password).len > 0 && opt_needs_password(o, u->user))
+        if (user_if_password_is_empty(u->user, u->password).len > 0 && opt_needs_password(o, u->user))
             return u->user;
     }
-    /* The single password is a copy, so only `blank_login` tells whether the file has set it. */
+    /* `password` is a copy of the file's text, so only `blank_login` tells whether the file set it to "". */
     return o->blank_login && o->password.len + o->token.len == 0 && opt_needs_password(o, o->user)
                ? o->user
                : SLICE_EMPTY;
@@ -129,15 +129,15 @@ static slice user_with_blank_password(const struct options *o, enum kind kind)
     const struct opt_leafnodes *leaf = &o->leafnodes;
     slice name = SLICE_EMPTY;
     if (kind == ROUTE)
-        return name_if_blank(o->cluster.user, o->cluster.password);
+        return user_if_password_is_empty(o->cluster.user, o->cluster.password);
     if (kind == GATEWAY)
-        return name_if_blank(o->gateway.user, o->gateway.password);
+        return user_if_password_is_empty(o->gateway.user, o->gateway.password);
     if (kind < NATS && own->user.len + own->token.len > 0)
-        return own->token.len > 0 ? SLICE_EMPTY : name_if_blank(own->user, own->password);
+        return own->token.len > 0 ? SLICE_EMPTY : user_if_password_is_empty(own->user, own->password);
     if (kind != LEAF || leaf->login_count == 0)
         return server_user_with_blank_password(o);
     for (size_t i = 0; name.len == 0 && i < leaf->login_count; i++)
-        name = name_if_blank(leaf->logins[i].user, leaf->logins[i].password);
+        name = user_if_password_is_empty(leaf->logins[i].user, leaf->logins[i].password);
     return leaf->tls != NULL && leaf->tls->verify_and_map ? SLICE_EMPTY : name;
 }
 
@@ -197,9 +197,9 @@ const char *opt_unguarded_listener_advice(const struct options *o, enum opt_urge
     }
     if (first_guarded > NATS || (remote | local) == 0)
         return NULL;
-    /* The ports between servers are exempt if their host is set, because they are then usually on a private
-     * network, unless this is an MQTT broker with a password for its devices. A proxy can reach a WebSocket
-     * port on loopback. Other ports there matter only if the credentials are meant for local programs. */
+    /* Route and gateway ports with a configured host are exempt, as they are usually on a private network,
+     * unless only MQTT has a login. A WebSocket port on loopback counts, because a proxy can reach it. Other
+     * loopback ports count only if the port with the login is on loopback too. */
     unsigned inner = first_guarded == MQTT && !all[NATS].guarded ? 0 : 1u << ROUTE | 1u << GATEWAY;
     inner &= ~o->unwritten_hosts;
     unsigned reachable =
@@ -221,7 +221,7 @@ const char *opt_unguarded_listener_advice(const struct options *o, enum opt_urge
 
 /* ---- ports that are open by accident ---- */
 
-void opt_choose_hosts(struct opt_reader *r)
+void opt_choose_default_listen_hosts(struct opt_reader *r)
 {
     struct options *o = r->o;
     struct listener all[KINDS];
@@ -245,7 +245,7 @@ void opt_choose_hosts(struct opt_reader *r)
                "port or host to reach it from elsewhere");
 }
 
-void opt_find_private_ports(struct opt_reader *r)
+void opt_find_ports_refusing_public_peers(struct opt_reader *r)
 {
     struct options *o = r->o;
     struct listener all[KINDS];

@@ -41,7 +41,7 @@ static bool is_selective_condition(const struct oidc_condition *c)
     return is_selective_condition;
 }
 
-static bool is_selective_rule(const struct oidc_rule *rule)
+static bool has_restricting_claim_condition(const struct oidc_rule *rule)
 {
     bool is_selective = false;
     for (size_t k = 0; k < rule->condition_count; k++)
@@ -49,12 +49,12 @@ static bool is_selective_rule(const struct oidc_rule *rule)
     return is_selective;
 }
 
-const char *opt_check_public_issuers(const struct options *o)
+const char *opt_check_oidc_rules_open_to_anyone(const struct options *o)
 {
     for (size_t n = 0; o->oidc != NULL && n < o->oidc->issuer_count; n++) {
         const struct oidc_issuer *issuer = &o->oidc->issuers[n];
         for (size_t i = 0; is_public_issuer(issuer->name) && i < issuer->rule_count; i++) {
-            if (is_selective_rule(&issuer->rules[i]))
+            if (has_restricting_claim_condition(&issuer->rules[i]))
                 continue;
             slice text = arena_printf(
                 o->arena,

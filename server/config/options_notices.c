@@ -19,7 +19,8 @@ void opt_notice(struct opt_reader *r, const struct cfg_value *at, const char *fm
     r->last_notice = n;
 }
 
-static void note_callout_defaults(struct opt_reader *r, slice account, const struct permissions_config *p)
+static void add_callout_permission_notice(struct opt_reader *r, slice account,
+                                          const struct permissions_config *p)
 {
     if (p != NULL && r->o->callout != NULL && !r->o->hardening.require_callout_permissions)
         opt_notice(r, NULL,
@@ -28,18 +29,18 @@ static void note_callout_defaults(struct opt_reader *r, slice account, const str
                    opt_quote(r, account));
 }
 
-static void note_logins(struct opt_reader *r)
+static void add_login_notices(struct opt_reader *r)
 {
     const struct options *o = r->o;
     if (opt_operator_mode(&o->operator))
         opt_notice(r, NULL,
                    "operator: events and shared imports omit bearer JWTs: read their name, tags and issuer");
-    note_callout_defaults(r, SLICE_LIT(OPTIONS_GLOBAL_ACCOUNT), o->default_permissions);
+    add_callout_permission_notice(r, SLICE_LIT(OPTIONS_GLOBAL_ACCOUNT), o->default_permissions);
     for (size_t i = 0; i < o->account_count; i++)
-        note_callout_defaults(r, o->accounts[i].name, o->accounts[i].default_permissions);
+        add_callout_permission_notice(r, o->accounts[i].name, o->accounts[i].default_permissions);
 }
 
-static void note_listeners(struct opt_reader *r)
+static void add_listener_notices(struct opt_reader *r)
 {
     const struct options *o = r->o;
     if (o->proxy_protocol && o->proxy_senders.count == 0 && !opt_is_loopback(o->host))
@@ -50,21 +51,21 @@ static void note_listeners(struct opt_reader *r)
         opt_notice(r, NULL, "prof_port listens only on loopback: set prof_host to reach it from elsewhere");
 }
 
-static bool is_on_loopback_too(slice host)
+static bool is_loopback_or_wildcard_host(slice host)
 {
     return opt_is_loopback(host) || slice_eq_str(host, "0.0.0.0") || slice_eq_str(host, "::");
 }
 
-static void note_websocket(struct opt_reader *r)
+static void add_websocket_notices(struct opt_reader *r)
 {
     const struct options *o = r->o;
     const struct opt_websocket *w = &o->websocket;
     const bool cookies =
         w->jwt_cookie.len + w->user_cookie.len + w->pass_cookie.len + w->token_cookie.len > 0;
-    const bool anonymous = is_on_loopback_too(w->l.host) && opt_websocket_admits_anonymous(o);
+    const bool anonymous = is_loopback_or_wildcard_host(w->l.host) && opt_websocket_admits_anonymous(o);
     if (w->l.port == 0)
         return;
-    if (options_websocket_is_for_mqtt(o, false))
+    if (options_websocket_admits_only_mqtt(o, false))
         opt_notice(
             r, NULL,
             "websocket refuses NATS clients, because only MQTT clients need a login: give it one, or set "
@@ -85,11 +86,11 @@ static void note_websocket(struct opt_reader *r)
             "on loopback: list such sites in allowed_origins");
 }
 
-static void note_monitoring(struct opt_reader *r)
+static void add_monitoring_notices(struct opt_reader *r)
 {
     const struct options *o = r->o;
     if ((o->http_port != 0 || o->https_port != 0) && o->http_password.len == 0 &&
-        o->http_origins.count == 0 && is_on_loopback_too(o->http_host))
+        o->http_origins.count == 0 && is_loopback_or_wildcard_host(o->http_host))
         opt_notice(
             r, NULL,
             "the monitoring port refuses the pages of other sites on loopback: list them in http_origins");
@@ -100,7 +101,7 @@ static bool has_allow_list(const struct permissions_config *p)
     return p != NULL && p->publish.allow.count + p->subscribe.allow.count > 0;
 }
 
-static void note_mqtt(struct opt_reader *r)
+static void add_mqtt_notices(struct opt_reader *r)
 {
     const struct options *o = r->o;
     const unsigned leaf_types = ACCOUNT_CONN_LEAFNODE | ACCOUNT_CONN_LEAFNODE_WS;
@@ -145,10 +146,10 @@ static void note_mqtt(struct opt_reader *r)
 
 void opt_add_notices(struct opt_reader *r)
 {
-    note_logins(r);
+    add_login_notices(r);
     opt_add_user_notices(r);
-    note_listeners(r);
-    note_websocket(r);
-    note_monitoring(r);
-    note_mqtt(r);
+    add_listener_notices(r);
+    add_websocket_notices(r);
+    add_monitoring_notices(r);
+    add_mqtt_notices(r);
 }

@@ -184,7 +184,7 @@ const char *opt_name_warning(const struct options *o, size_t *skip);
 /* Returns whether a deny entry covers every subject. */
 bool opt_denies_all(const struct permission_rules *rules);
 /* Returns whether the file sets this text, and sets it to an empty one. */
-static inline bool opt_is_blank(slice text)
+static inline bool opt_is_set_but_empty(slice text)
 {
     return text.ptr != NULL && text.len == 0;
 }
@@ -195,8 +195,8 @@ const char *opt_check_blank_logins(const struct options *o);
 /* Returns whether the user needs a password to be protected. It does not if a certificate can name it, if it
  * is a `no_auth_user`, or if the auth callout checks it. */
 bool opt_needs_password(const struct options *o, slice user);
-/* Returns the error for an OIDC rule that anybody's token fits, or NULL. */
-const char *opt_check_public_issuers(const struct options *o);
+/* Returns the error for an OIDC rule that would admit any token of a public issuer, or NULL. */
+const char *opt_check_oidc_rules_open_to_anyone(const struct options *o);
 enum opt_urgency {
     OPT_WARNING, /* The configuration itself has a guard, and shows that somebody can pass it. */
     OPT_HINT,    /* It depends on users, tokens, features or networks that the configuration does not show. */
@@ -205,9 +205,9 @@ enum opt_urgency {
 const char *opt_hardening_advice(const struct options *o, enum opt_urgency urgency, size_t i);
 /* Notes which hosts the file does not set, and chooses the defaults that differ from 0.0.0.0. Call it before
  * the defaults of the keys are stored. */
-void opt_choose_hosts(struct opt_reader *);
+void opt_choose_default_listen_hosts(struct opt_reader *);
 /* Finds the ports that refuse public addresses, and adds a notice for them. Call it after all defaults. */
-void opt_find_private_ports(struct opt_reader *);
+void opt_find_ports_refusing_public_peers(struct opt_reader *);
 /* Returns a text that names each listener without credentials beside one with them, or NULL. */
 const char *opt_unguarded_listener_advice(const struct options *o, enum opt_urgency urgency);
 /* Returns warning number *i about logins that admit strangers, which lives as long as the options. Otherwise

@@ -5,7 +5,7 @@
 #include <midge/duration.h>
 #include <stdlib.h>
 
-struct s3_config opt_tier_s3(struct env *env, const struct opt_tier *o)
+struct s3_config opt_tier_s3_config(struct env *env, const struct opt_tier *o)
 {
     return (struct s3_config){.env = env,
                               .url = o->url,
@@ -31,7 +31,7 @@ bool opt_tier_is_directory(const struct opt_tier *o)
 /* Returns NULL, or a static text that says what is wrong with the block. */
 static const char *tier_check_options(const struct opt_tier *o)
 {
-    const struct s3_config s3 = opt_tier_s3(NULL, o);
+    const struct s3_config s3 = opt_tier_s3_config(NULL, o);
     if (!o->given)
         return NULL;
     if (o->has_cache && o->cache < 0)

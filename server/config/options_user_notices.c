@@ -3,19 +3,20 @@
 
 #define SEE " (docs/security.md)"
 
-static bool may_call_some_api(const struct permissions *p, const char *local, const char *in_domain)
+static bool may_call_local_or_domain_api(const struct permissions *p, const char *local,
+                                         const char *in_domain)
 {
     return permissions_publish_some(p, slice_str(local)) ||
-           permissions_allow_some_domain_api(p, slice_str(in_domain));
+           permissions_allow_api_of_some_domain(p, slice_str(in_domain));
 }
-#define MAY_CALL_SOME(p, call) may_call_some_api(p, "$JS.API." call, "$JS.*.API." call)
+#define MAY_CALL_SOME(p, call) may_call_local_or_domain_api(p, "$JS.API." call, "$JS.*.API." call)
 
-static bool is_allowed_for_any_name(const struct permissions *p, slice pattern)
+static bool is_pattern_in_publish_allow_list(const struct permissions *p, slice pattern)
 {
     return permissions_publish_allow_covers(p, pattern) && permissions_publish_some(p, pattern);
 }
 
-static void note_replies(struct opt_reader *r, const char *name, const struct permissions *p)
+static void add_reply_subject_notice(struct opt_reader *r, const char *name, const struct permissions *p)
 {
     const slice inbox = SLICE_LIT("_INBOX.*.*");
     if (permissions_publish_some(p, SLICE_LIT(">")) && !permissions_publish_all(p, inbox) &&
@@ -27,18 +28,18 @@ static void note_replies(struct opt_reader *r, const char *name, const struct pe
                    name);
 }
 
-static void note_streams(struct opt_reader *r, const char *name, const struct permissions *p)
+static void add_stream_permission_notices(struct opt_reader *r, const char *name, const struct permissions *p)
 {
     const struct hardening *h = &r->o->hardening;
     const bool checks_targets =
                    !h->check_targets && !h->ignore_targets && !permissions_publish_all(p, SLICE_LIT(">")),
                checks_reads = !h->check_reads && !h->ignore_reads;
-    const bool administers = is_allowed_for_any_name(p, SLICE_LIT("$JS.API.STREAM.CREATE.*")) &&
-                             is_allowed_for_any_name(p, SLICE_LIT("$JS.API.STREAM.UPDATE.*"));
+    const bool administers = is_pattern_in_publish_allow_list(p, SLICE_LIT("$JS.API.STREAM.CREATE.*")) &&
+                             is_pattern_in_publish_allow_list(p, SLICE_LIT("$JS.API.STREAM.UPDATE.*"));
     const bool configures = MAY_CALL_SOME(p, "STREAM.CREATE.*") || MAY_CALL_SOME(p, "STREAM.UPDATE.*") ||
                             MAY_CALL_SOME(p, "STREAM.RESTORE.*");
     if (administers && ((checks_targets && permissions_find_deny(p, true, SLICE_LIT(">"), true).len > 0) ||
-                        (checks_reads && permissions_deny_user_subjects(p))))
+                        (checks_reads && permissions_deny_application_subjects(p))))
         opt_notice(
             r, NULL,
             "the deny entries of user %s also apply to the streams and consumers that it configures" SEE,
@@ -49,7 +50,7 @@ static void note_streams(struct opt_reader *r, const char *name, const struct pe
             "user %s may give a stream only the subjects, origins and destinations that its lists allow: "
             "add its subjects to subscribe, and the others to publish" SEE,
             name);
-    /* A user who acknowledges messages creates its consumers for itself. */
+    /* A user who may publish acks presumably reads its own consumers, and so needs no notice. */
     if (!administers && checks_targets && !permissions_publish_some(p, SLICE_LIT("$JS.ACK.>")) &&
         (MAY_CALL_SOME(p, "CONSUMER.CREATE.>") || MAY_CALL_SOME(p, "CONSUMER.DURABLE.CREATE.>")))
         opt_notice(
@@ -59,7 +60,7 @@ static void note_streams(struct opt_reader *r, const char *name, const struct pe
             name);
 }
 
-static void note_user(struct opt_reader *r, const struct user_config *u, bool reaches_streams)
+static void add_notices_for_user(struct opt_reader *r, const struct user_config *u, bool reaches_streams)
 {
     const struct hardening *h = &r->o->hardening;
     const bool has_grants = u->permissions->has_grants;
@@ -68,11 +69,11 @@ static void note_user(struct opt_reader *r, const struct user_config *u, bool re
     if (p == NULL) /* The server reports an invalid entry when it compiles the lists. */
         return;
     if (!has_grants && !h->check_targets && !h->ignore_targets)
-        note_replies(r, name, p);
+        add_reply_subject_notice(r, name, p);
     if (!has_grants && reaches_streams)
-        note_streams(r, name, p);
+        add_stream_permission_notices(r, name, p);
     if (reaches_streams && (has_grants || !h->ignore_reads) && u->permissions->subscribe.deny.count > 0 &&
-        permissions_deny_user_subjects(p) && MAY_CALL_SOME(p, ">"))
+        permissions_deny_application_subjects(p) && MAY_CALL_SOME(p, ">"))
         opt_notice(
             r, NULL,
             "the subscribe deny entries of user %s also withhold the stored messages that it pulls or gets, "
@@ -90,7 +91,7 @@ static void note_user(struct opt_reader *r, const struct user_config *u, bool re
     permissions_unref(p);
 }
 
-static void note_limits(struct opt_reader *r)
+static void add_jetstream_limit_notices(struct opt_reader *r)
 {
     const struct options *o = r->o;
     if (o->jetstream.limits.max_ack_pending > 0 && !o->hardening.limit_consumers)
@@ -118,7 +119,7 @@ void opt_add_user_notices(struct opt_reader *r)
         o->jetstream.enabled || o->cluster.port != 0 || o->gateway.port != 0 || o->leafnodes.remote_count > 0;
     for (const struct user_config *u = o->users; u != NULL && u < o->users + o->user_count; u++) {
         if (u->permissions != NULL)
-            note_user(r, u, reaches_streams);
+            add_notices_for_user(r, u, reaches_streams);
     }
     if ((opt_operator_mode(&o->operator) || o->callout != NULL) && !(h->ignore_targets && h->ignore_reads))
         opt_notice(r, NULL,
@@ -129,5 +130,5 @@ void opt_add_user_notices(struct opt_reader *r)
         opt_notice(r, NULL,
                    "oidc: the permissions of a rule also judge the subjects and origins of streams" SEE);
     if (o->jetstream.enabled)
-        note_limits(r);
+        add_jetstream_limit_notices(r);
 }

@@ -92,13 +92,13 @@ static bool read_header_names(struct opt_reader *r, const struct cfg_entry *e, c
 
 static bool set_http_publish_headers(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    return read_header_names(r, e, "http_publish_headers", http_headers_check_passed_entry,
+    return read_header_names(r, e, "http_publish_headers", http_headers_validate_allow_list_entry,
                              &of(into)->http_publish_headers);
 }
 
 static bool set_http_publish_id_headers(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    return read_header_names(r, e, "http_publish_id_headers", http_headers_check_id_entry,
+    return read_header_names(r, e, "http_publish_id_headers", http_headers_validate_id_header_name,
                              &of(into)->http_publish_id_headers);
 }
 
@@ -230,7 +230,7 @@ static const char *check_header(const struct options *o, const struct opt_pair *
     return NULL;
 }
 
-static const char *check_flags(const struct options *o)
+static const char *check_console_and_publish_flags(const struct options *o)
 {
     const struct opt_websocket *w = &o->websocket;
     const char *key = w->console ? "console" : "http_publish";
@@ -278,7 +278,7 @@ const char *opt_check_websocket(const struct options *o)
                                  : NULL;
     if (w->l.tls == NULL && !w->no_tls)
         return "websocket requires TLS configuration";
-    const char *wrong = w->by_flag ? check_flags(o) : NULL;
+    const char *wrong = w->by_flag ? check_console_and_publish_flags(o) : NULL;
     if (wrong == NULL)
         wrong = check_console(o);
     for (size_t i = 0; i < w->origins.count && wrong == NULL; i++)

@@ -22,7 +22,7 @@ const char *malloc_conf = SETTINGS;
 
 /* Each of jemalloc's arenas maps ever larger ranges, and never unmaps them. Under a limit on the address
  * space, one arena would thus keep unused space from the others. */
-static void choose_settings(void)
+static void choose_jemalloc_settings(void)
 {
     struct rlimit space, data;
     if (getrlimit(RLIMIT_AS, &space) == 0 && getrlimit(RLIMIT_DATA, &data) == 0 &&
@@ -32,7 +32,8 @@ static void choose_settings(void)
 
 /* The loader calls this before the constructors of libraries, which allocate. Where the C library allocates
  * even earlier, the first settings hold. */
-[[gnu::used, gnu::section(".preinit_array")]] static void (*const before_malloc)(void) = choose_settings;
+[[gnu::used,
+  gnu::section(".preinit_array")]] static void (*const before_malloc)(void) = choose_jemalloc_settings;
 
 static bool in_background;
 

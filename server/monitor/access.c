@@ -279,7 +279,7 @@ void access_check(struct monitor *m, struct http_request *r,
                   void (*serve)(struct monitor *m, struct http_request *r))
 {
     struct net_loop *l = http_loop(r);
-    const char *foreign = foreign_page_refusal(client_settings(m->config.host)->owner, r);
+    const char *foreign = foreign_page_refusal_reason(client_settings(m->config.host)->owner, r);
     if (foreign != NULL) {
         log_limited(m->config.host->log, LOG_WRN, "Monitoring refused a request, because %s", foreign);
         reply(r, 403, foreign);

@@ -16,12 +16,12 @@ enum {
     BATCH = 64,
 };
 
-static void count_view(void *ctx, const struct js_dead_letter_view *)
+static void count_dead_letter_destination(void *ctx, const struct js_dead_letter_view *)
 {
     ((struct dead_letter_subjects *)ctx)->room++;
 }
 
-static void copy_view(void *ctx, const struct js_dead_letter_view *v)
+static void copy_dead_letter_destination(void *ctx, const struct js_dead_letter_view *v)
 {
     struct dead_letter_subjects *d = ctx;
     d->views[d->count++] = (struct js_dead_letter_view){.account = arena_copy(d->arena, v->account),
@@ -57,7 +57,7 @@ void dead_letter_subjects_find(struct dead_letter_subjects *d, const struct js_n
 {
     int (*const compare_views)(const void *, const void *) =
         by_consumer ? compare_consumers : compare_subjects;
-    js_view_dead_letters(node, count_view, d);
+    js_view_each_dead_letter_stream(node, count_dead_letter_destination, d);
     if (d->room == 0)
         return;
     d->arena = arena_new(0);
@@ -65,7 +65,7 @@ void dead_letter_subjects_find(struct dead_letter_subjects *d, const struct js_n
     d->patterns = arena_array(d->arena, d->room, sizeof *d->patterns);
     if (d->views == NULL || d->patterns == NULL)
         return;
-    js_view_dead_letters(node, copy_view, d);
+    js_view_each_dead_letter_stream(node, copy_dead_letter_destination, d);
     qsort(d->views, d->room, sizeof *d->views, compare_views);
     d->count = 0;
     for (size_t i = 0; i < d->room && !arena_failed(d->arena); i++) {
@@ -76,9 +76,9 @@ void dead_letter_subjects_find(struct dead_letter_subjects *d, const struct js_n
     }
 }
 
-/* Returns those of the views that belong to the stream. The result owns nothing. */
-static struct dead_letter_subjects views_of(const struct dead_letter_subjects *d,
-                                            const struct js_stream_figures *f)
+/* Returns the part of `d` that belongs to the stream. The result owns nothing. */
+static struct dead_letter_subjects dead_letter_subjects_of_stream(const struct dead_letter_subjects *d,
+                                                                  const struct js_stream_figures *f)
 {
     size_t first = 0, end = d->count;
     while (first < end) {
@@ -96,20 +96,20 @@ static struct dead_letter_subjects views_of(const struct dead_letter_subjects *d
         .views = d->views + first, .patterns = d->patterns + first, .count = end - first};
 }
 
-double dead_letter_subjects_count(const struct dead_letter_subjects *d, struct hosted_stream *h,
-                                  const struct js_stream_figures *f)
+double dead_letter_count_in_stream(const struct dead_letter_subjects *d, struct hosted_stream *h,
+                                   const struct js_stream_figures *f)
 {
-    const struct dead_letter_subjects own = views_of(d, f);
+    const struct dead_letter_subjects own = dead_letter_subjects_of_stream(d, f);
     if (own.count == 0)
         return NAN;
-    return (double)js_view_stream_count(h,
-                                        (struct store_filter){.subjects = own.patterns, .count = own.count});
+    return (double)js_view_count_matching_messages(
+        h, (struct store_filter){.subjects = own.patterns, .count = own.count});
 }
 
 /* Counts the dead letters of each view's consumer. Consumers can share a subject, so only the headers say
  * whose a letter is. Returns false if the store has to read its disk first, or has failed. */
-static bool count_by_headers(const struct dead_letter_subjects *own, struct store *store, slice domain,
-                             uint64_t *counts)
+static bool count_dead_letters_per_consumer(const struct dead_letter_subjects *own, struct store *store,
+                                            slice domain, uint64_t *counts)
 {
     struct store_msg batch[BATCH];
     struct js_dead_letter_view key = own->views[0];
@@ -130,11 +130,11 @@ static bool count_by_headers(const struct dead_letter_subjects *own, struct stor
     return rc == STORE_EOF;
 }
 
-void dead_letter_subjects_write(const struct dead_letter_subjects *d, const struct js_node *node,
-                                struct hosted_stream *h, struct codec_json_writer *w)
+void dead_letter_write_consumer_counts(const struct dead_letter_subjects *d, const struct js_node *node,
+                                       struct hosted_stream *h, struct codec_json_writer *w)
 {
     const struct js_stream_figures f = js_view_stream_figures(h);
-    const struct dead_letter_subjects own = views_of(d, &f);
+    const struct dead_letter_subjects own = dead_letter_subjects_of_stream(d, &f);
     if (own.count == 0)
         return;
     uint64_t *counts = must_calloc(own.count, sizeof *counts);
@@ -142,14 +142,14 @@ void dead_letter_subjects_write(const struct dead_letter_subjects *d, const stru
     struct store_state st;
     store_state(store, &st);
     const bool is_exact = st.msgs <= READ_MESSAGES_MAX && st.bytes <= READ_BYTES_MAX &&
-                          count_by_headers(&own, store, js_view_options(node)->domain, counts);
+                          count_dead_letters_per_consumer(&own, store, js_view_options(node)->domain, counts);
     codec_json_key(w, SLICE_LIT("midge_dead_letters"));
     codec_json_array(w);
     for (size_t i = 0; i < own.count; i++) {
         if (!is_exact)
             counts[i] = own.count > COUNTS_MAX
                             ? st.msgs
-                            : js_view_stream_count(
+                            : js_view_count_matching_messages(
                                   h, (struct store_filter){.subjects = &own.patterns[i], .count = 1});
         codec_json_object(w);
         codec_json_put_string(w, "stream", own.views[i].origin);

@@ -19,12 +19,12 @@ struct dead_letter_subjects {
 void dead_letter_subjects_find(struct dead_letter_subjects *, const struct js_node *, bool by_consumer);
 /* [the stream's loop] Writes the member `midge_dead_letters`, which counts the stream's dead letters for each
  * consumer that sends its own there. `by_consumer` must have been true. */
-void dead_letter_subjects_write(const struct dead_letter_subjects *, const struct js_node *,
-                                struct hosted_stream *, struct codec_json_writer *);
+void dead_letter_write_consumer_counts(const struct dead_letter_subjects *, const struct js_node *,
+                                       struct hosted_stream *, struct codec_json_writer *);
 /* [the stream's loop] Returns the number of dead letters in the stream, or NAN if no consumer's go there.
  * `by_consumer` must have been false. */
-double dead_letter_subjects_count(const struct dead_letter_subjects *, struct hosted_stream *,
-                                  const struct js_stream_figures *);
+double dead_letter_count_in_stream(const struct dead_letter_subjects *, struct hosted_stream *,
+                                   const struct js_stream_figures *);
 void dead_letter_subjects_free(struct dead_letter_subjects *);
 
 #endif

@@ -16,7 +16,7 @@ static bool is_listed(const struct options *o, const struct websocket_origin *fr
     return false;
 }
 
-static bool is_numeric(slice host)
+static bool is_numeric_host(slice host)
 {
     size_t i = 0;
     while (i < host.len && (host.ptr[i] == '.' || (host.ptr[i] >= '0' && host.ptr[i] <= '9')))
@@ -24,9 +24,9 @@ static bool is_numeric(slice host)
     return i == host.len || memchr(host.ptr, ':', host.len) != NULL;
 }
 
-/* Returns whether the Host header has a name that another site may have pointed at loopback. Its page is then
- * of the same origin as this port, and sends no Origin. Such a page can add a proxy's headers, but it must
- * name the port at which it reaches this server. */
+/* Returns whether the Host header suggests DNS rebinding: another site may have pointed that name at
+ * loopback, so that its page has this port's origin and sends no Origin. Such a page can add a proxy's
+ * headers, but its Host must name the port at which it reaches this server. */
 static bool has_foreign_host(const struct options *o, const struct http_request *r)
 {
     enum { HTTP_PORT = 80 };
@@ -35,10 +35,10 @@ static bool has_foreign_host(const struct options *o, const struct http_request 
         return true;
     if (r->is_secure || (r->forwarded && host.port == HTTP_PORT && o->http_port != HTTP_PORT))
         return false;
-    return !websocket_is_loopback(host.host) && !is_numeric(host.host) && !is_listed(o, &host, true);
+    return !websocket_is_loopback(host.host) && !is_numeric_host(host.host) && !is_listed(o, &host, true);
 }
 
-const char *foreign_page_refusal(const struct options *o, const struct http_request *r)
+const char *foreign_page_refusal_reason(const struct options *o, const struct http_request *r)
 {
     struct websocket_origin from;
     /* A password suffices: no page has it, and no reply lets another site use the browser's credentials. */

@@ -10,6 +10,6 @@
 
 /* Returns why the request is refused, and what would allow it, as a static text. Returns NULL if it may
  * pass. */
-const char *foreign_page_refusal(const struct options *o, const struct http_request *r);
+const char *foreign_page_refusal_reason(const struct options *o, const struct http_request *r);
 
 #endif

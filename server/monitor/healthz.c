@@ -56,7 +56,7 @@ static bool is_known_option(slice name)
 }
 
 /* Returns the name of a member of a system request that is unknown and true, or an empty slice. */
-static slice unknown_member(slice body)
+static slice find_unknown_true_option(slice body)
 {
     struct codec_json p;
     struct codec_json_token key, value;
@@ -422,7 +422,7 @@ void view_healthz(struct view_request *a)
     view_count_request(a, MONITOR_HEALTHZ);
     if (!view_read_options(a, &options, &o))
         return;
-    const slice unknown = a->form == MONITOR_QUERY ? SLICE_EMPTY : unknown_member(a->options);
+    const slice unknown = a->form == MONITOR_QUERY ? SLICE_EMPTY : find_unknown_true_option(a->options);
     if (unknown.len > 0) {
         view_fail(a, a->home, 400, UNKNOWN_SWITCH "%.*s", LOG_SLICE(slice_first(unknown, 128)));
         return;

@@ -203,7 +203,7 @@ static void forget_request(struct http_conn *c)
     c->poll = 0;
 }
 
-static void set_serving(struct http_conn *c, bool on)
+static void set_response_in_progress(struct http_conn *c, bool on)
 {
     atomic_fetch_add(&c->server->serving, on - c->is_serving);
     c->is_serving = on;
@@ -211,7 +211,7 @@ static void set_serving(struct http_conn *c, bool on)
 
 static void await_next_request_or_close(struct http_conn *c)
 {
-    set_serving(c, false);
+    set_response_in_progress(c, false);
     if (!c->keep_alive) {
         schedule_write_poll(c, close_when_written);
         return;
@@ -249,7 +249,7 @@ void http_respond(struct http_request *r, const struct http_reply *reply)
         continue_response(c);
     }
     if (c->conn.closing)
-        set_serving(c, false);
+        set_response_in_progress(c, false);
     body_drop(reply->body);
     net_conn_unhold(&c->conn);
 }
@@ -306,7 +306,7 @@ static void dispatch_request(void *ctx)
         refuse(c, 503, ": the server is near its memory limit");
         return;
     }
-    set_serving(c, true);
+    set_response_in_progress(c, true);
     net_conn_hold(&c->conn);
     c->server->config.answer(&c->request, c->server->config.ctx);
 }
@@ -476,7 +476,7 @@ static void on_closed(struct net_conn *conn)
     net_disarm(conn->loop, &c->timer);
     atomic_fetch_sub(&c->server->conns, 1);
     if (conn->holds == 0) /* With holds left, the response is still being built. */
-        set_serving(c, false);
+        set_response_in_progress(c, false);
 }
 
 static void on_free(struct net_conn *conn)
@@ -505,7 +505,7 @@ static void on_accepted(struct net_loop *l, struct env_pipe *pipe, void *ctx)
 {
     struct http_server *s = ctx;
     size_t size = (sizeof(struct http_conn) + OUTBOX_ALIGN - 1) / OUTBOX_ALIGN * OUTBOX_ALIGN;
-    struct http_conn *c = must_aligned(OUTBOX_ALIGN, size);
+    struct http_conn *c = must_aligned_alloc(OUTBOX_ALIGN, size);
     memset(c, 0, size);
     if (net_conn_init(&c->conn, l, pipe, &handler, SIZE_MAX / 4) < 0) {
         free(c);
@@ -552,7 +552,7 @@ struct http_server *http_server_new(const struct http_config *config)
     struct http_server *s = must_calloc(1, sizeof *s);
     s->config = *config;
     s->listener = net_listener_new(config->loops, &listener, s);
-    net_listener_guard(s->listener, config->guard);
+    net_listener_set_guard(s->listener, config->guard);
     return s;
 }
 

@@ -54,7 +54,7 @@ static struct jsz_stream *new_stream_json(const struct jsz *z, struct hosted_str
                   (o->config ? JS_VIEW_CONFIG : 0) | (o->consumers ? JS_VIEW_CONSUMERS : 0) |
                       (o->direct ? JS_VIEW_DIRECT : 0) | (o->raft ? JS_VIEW_RAFT : 0));
     if (z->dead_letters != NULL && v->leads)
-        dead_letter_subjects_write(z->dead_letters, z->node, h, &w);
+        dead_letter_write_consumer_counts(z->dead_letters, z->node, h, &w);
     codec_json_object_end(&w);
     return d;
 }

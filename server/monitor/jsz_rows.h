@@ -114,7 +114,7 @@ struct stream_config_row {
     bool sealed;
 };
 
-/* The dead letters that a stream holds for one consumer, whose subject leads to `parts` streams. */
+/* The number of one consumer's dead letters in a stream. `parts` streams capture its dead letter subject. */
 struct letter_count_row {
     slice stream, consumer;
     double count, parts;

@@ -349,7 +349,7 @@ static void gather_jetstream(struct view_request *a)
     static const struct jsz_options all = {.accounts = true, .limit = -1};
     struct scrape *s = a->view_options;
     s->jsz = jsz_new(a, &all);
-    s->collector = metrics_collect(s->jsz);
+    s->collector = metrics_attach_collector(s->jsz);
     jsz_gather(s->jsz, on_jetstream);
 }
 

@@ -87,7 +87,7 @@ static void put_account_labels(const struct writer *w, slice id, slice name)
 }
 
 /* Returns a copy of the page from `start` on. It is empty after an allocation failure. */
-static slice copy_text_from(const struct writer *w, size_t start)
+static slice copy_page_text_from_offset(const struct writer *w, size_t start)
 {
     const struct codec_out *out = &w->m->text->out;
     return codec_out_ok(out) ? arena_copy(w->z->arena, slice_from(codec_out_slice(out), start)) : SLICE_EMPTY;
@@ -105,7 +105,7 @@ static void begin_stream_sample(struct writer *w, const struct metric *metric, s
     metrics_put_label(w->m, "stream_name", r->name);
     put_leader(w, "stream_leader", "is_stream_leader", &r->group);
     metrics_put_label(w->m, "stream_raft_group", r->raft_group);
-    r->labels = copy_text_from(w, start);
+    r->labels = copy_page_text_from_offset(w, start);
 }
 
 /* ---- the server and its accounts ---- */
@@ -407,7 +407,7 @@ static void begin_consumer_sample(struct writer *w, const struct metric *metric,
     put_leader(w, "consumer_leader", "is_consumer_leader", &c->group);
     if (c->description.len > 0) /* Prometheus treats an empty label as absent */
         metrics_put_label(w->m, "consumer_desc", c->description);
-    c->labels = copy_text_from(w, start);
+    c->labels = copy_page_text_from_offset(w, start);
 }
 
 static void put_consumer_metric(struct writer *w, const struct metric *metric, struct stream_row *stream)

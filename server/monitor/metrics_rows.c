@@ -44,7 +44,7 @@ struct metrics_collector {
 
 /* ---- on the streams' loops ---- */
 
-static struct codec_json_writer begin_details(struct loop_copies *l)
+static struct codec_json_writer begin_details_json_object(struct loop_copies *l)
 {
     l->has_failed |= !codec_out_ok(&l->details.out);
     l->details.out.len = 0;
@@ -54,7 +54,7 @@ static struct codec_json_writer begin_details(struct loop_copies *l)
 }
 
 /* Returns a copy of the object, or an empty slice if it has no members. */
-static slice end_details(struct loop_copies *l, struct codec_json_writer *w)
+static slice end_details_json_object(struct loop_copies *l, struct codec_json_writer *w)
 {
     codec_json_object_end(w);
     l->has_failed |= !codec_out_ok(&l->details.out);
@@ -63,7 +63,7 @@ static slice end_details(struct loop_copies *l, struct codec_json_writer *w)
                : SLICE_EMPTY;
 }
 
-/* Cuts the text between characters, because Prometheus refuses a page with half a UTF-8 character. */
+/* Shortens a description at a character boundary, because Prometheus refuses invalid UTF-8. */
 static slice shorten(slice description)
 {
     size_t len = description.len < DESCRIPTION_MAX ? description.len : DESCRIPTION_MAX;
@@ -84,9 +84,9 @@ static void copy_consumer(void *ctx, const struct js_consumer_view *v)
                                   .description = arena_copy(l->arena, shorten(v->description)),
                                   .leader = arena_copy(l->arena, v->leader),
                                   .figures = js_view_consumer_figures(v)};
-    struct codec_json_writer w = begin_details(l);
+    struct codec_json_writer w = begin_details_json_object(l);
     js_view_consumer_details(v, &w);
-    c->details = end_details(l, &w);
+    c->details = end_details_json_object(l, &w);
     *l->consumers_end = c;
     l->consumers_end = &c->next;
 }
@@ -103,10 +103,10 @@ static void copy_stream(void *ctx, unsigned loop, struct hosted_stream *h)
                             &s->figures.leader};
     for (size_t i = 0; i < countof(names); i++)
         *names[i] = arena_copy(l->arena, *names[i]);
-    struct codec_json_writer w = begin_details(l);
+    struct codec_json_writer w = begin_details_json_object(l);
     js_view_stream_details(h, &w);
-    s->details = end_details(l, &w);
-    s->dead_letters = dead_letter_subjects_count(&c->dead_letters, h, &s->figures);
+    s->details = end_details_json_object(l, &w);
+    s->dead_letters = dead_letter_count_in_stream(&c->dead_letters, h, &s->figures);
     l->streams = s;
     l->count++;
     l->consumers_end = &s->consumers;
@@ -120,7 +120,7 @@ static void find_dead_letters(void *ctx)
     dead_letter_subjects_find(&c->dead_letters, c->z->node, false);
 }
 
-struct metrics_collector *metrics_collect(struct jsz *z)
+struct metrics_collector *metrics_attach_collector(struct jsz *z)
 {
     const unsigned count = js_view_options(z->node)->loops->count;
     struct metrics_collector *c = must_calloc(1, sizeof *c + count * sizeof c->loops[0]);
@@ -246,7 +246,7 @@ static const struct copied_stream **sort_streams(const struct metrics_collector 
 }
 
 /* Takes up to `count` from *room, and adds the rest to *omitted. Returns how many it has taken. */
-static size_t take_room(size_t count, size_t *room, size_t *omitted)
+static size_t take_rows_within_limit(size_t count, size_t *room, size_t *omitted)
 {
     const size_t taken = count < *room ? count : *room;
     *room -= taken;
@@ -261,7 +261,7 @@ bool metrics_choose_rows(struct metrics_collector *c, struct metrics_rows *out)
     const struct copied_stream **all = sort_streams(c, &count);
     *out = (struct metrics_rows){.count = count < METRICS_ROWS ? count : METRICS_ROWS};
     out->omitted_streams = count - out->count;
-    /* The streams beyond the limit pass through the last row, so that alerts cover them too. */
+    /* Streams beyond the limit are read into one extra row, so that the counts for alerts include them. */
     out->streams = arena_array(z->arena, out->count + 1, sizeof *out->streams);
     if (all == NULL || out->streams == NULL)
         return false;
@@ -270,10 +270,11 @@ bool metrics_choose_rows(struct metrics_collector *c, struct metrics_rows *out)
         if (i == out->count)
             consumers = sources = 0;
         if (!fill_stream(z, all[i], r) ||
-            !fill_consumers(z, all[i], take_room(all[i]->consumer_count, &consumers, &out->omitted_consumers),
-                            r))
+            !fill_consumers(
+                z, all[i],
+                take_rows_within_limit(all[i]->consumer_count, &consumers, &out->omitted_consumers), r))
             return false;
-        r->sources.count = take_room(r->sources.count, &sources, &out->omitted_sources);
+        r->sources.count = take_rows_within_limit(r->sources.count, &sources, &out->omitted_sources);
         while (account < z->account_count && slice_cmp(z->accounts[account].name, r->account) < 0)
             account++; /* z->accounts is sorted too. */
         r->account_name = account < z->account_count ? z->accounts[account].tag : r->account;

@@ -12,7 +12,7 @@ enum { METRICS_ROWS = 1000 };
 struct metrics_collector;
 
 /* Makes the gathering of `z` collect the rows too. The caller frees the result after the gathering. */
-struct metrics_collector *metrics_collect(struct jsz *z);
+struct metrics_collector *metrics_attach_collector(struct jsz *z);
 /* Frees the collector, which may be NULL, and its rows. */
 void metrics_collector_free(struct metrics_collector *);
 

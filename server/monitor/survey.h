@@ -134,7 +134,7 @@ struct survey_server {
     char peer[9];   /* its Raft ID */
     bool member;    /* The server is a member of the meta group. */
     bool jetstream; /* The server runs JetStream in this domain, perhaps without being a member yet. */
-    /* This server's monitoring port has no password, and the surveyed server is not known to lack one too. */
+    /* The queried server's monitoring port may have a password, while this server's port has none. */
     bool is_guarded;
     /* The survey has sent its requests to this server. */
     bool queried;
@@ -158,7 +158,7 @@ struct survey {
     bool clustered; /* JetStream is clustered. */
     /* The survey was made while the monitoring port could show only this server's own data. */
     bool local_only;
-    bool is_public; /* The survey was made for a port without a password. */
+    bool is_public; /* The data was gathered for a monitoring port without a password. */
     /* Another server has reported that its monitoring port has a password (http_password). */
     bool met_password;
     struct survey_server *servers; /* this server, then the others by name */
@@ -174,8 +174,9 @@ struct survey {
 const char *survey_state_name(enum survey_state state);
 /* Returns the state that the problem gives an item, or SURVEY_OK. */
 enum survey_state survey_state_of(enum problem);
-/* Returns whether the survey has data of other servers that the port may no longer show. */
-bool survey_has_guarded_data(const struct survey *s, const struct monitor *m);
+/* Returns whether `s` has data of other servers that the monitoring port's current settings forbid showing.
+ */
+bool survey_has_data_port_may_not_show(const struct survey *s, const struct monitor *m);
 /* [any] Releases a reference to the survey. NULL is allowed. */
 void survey_drop(struct survey *s);
 
@@ -189,7 +190,7 @@ struct survey_waiter {
     void (*done)(struct survey_waiter *w, struct survey *s);
 };
 
-/* Creates the surveyor, which runs the surveys and caches the last one. */
+/* Creates the object that queries all servers for /clusterz, and caches the last result. */
 struct surveyor *surveyor_new(struct monitor *m);
 /* Both accept NULL. surveyor_stop completes the waiters. Call surveyor_free only after the loops are
  * joined. */

@@ -83,9 +83,9 @@ static void add_stream_row(struct merger *m, const struct survey_server *server,
     }
 }
 
-/* Returns whether the reply may name the stream or consumer. A port without a password does so only if a
- * server whose port has none either has a replica. */
-static bool may_show(const struct survey *s, const struct survey_assignment *a)
+/* Returns whether the reply may name the stream or consumer. On a monitoring port without a password, that
+ * requires a replica on a server whose own monitoring port has no password. */
+static bool may_show_assignment_on_port(const struct survey *s, const struct survey_assignment *a)
 {
     for (size_t i = 0; s->is_public && i < s->server_count; i++) {
         for (size_t k = 0; !s->servers[i].is_guarded && k < a->peer_count; k++) {
@@ -102,7 +102,7 @@ static void add_all_sightings(struct merger *m, const struct jsz_row *reports)
     m->count = 0;
     for (const struct survey_assignment *a = s->table == NULL ? NULL : s->table->assignments; a != NULL;
          a = a->next) {
-        if (may_show(s, a))
+        if (may_show_assignment_on_port(s, a))
             add_sighting(m, (struct sighting){a->name, .assignment = a});
     }
     for (size_t i = 0; i < s->server_count; i++) {
@@ -436,7 +436,7 @@ static void take_stream_report(struct survey *s, struct survey_item *item, const
                                  LOG_SLICE(slice_first(r->state.tier.problem, FINDING_DETAIL_MAX))));
 }
 
-static void note_letter_counts(struct merger *m, const struct evidence *e)
+static void collect_reported_dead_letter_counts(struct merger *m, const struct evidence *e)
 {
     const struct codec_json_array *rows = &e->report->stream->letter_counts;
     struct letter_count *c = e->by_leader && rows->count > 0 ? arena_alloc(m->scratch, sizeof *c) : NULL;
@@ -460,7 +460,7 @@ static void add_stream(struct merger *m, const struct evidence *e)
     if (e->report == NULL)
         return;
     take_stream_report(m->survey, item, e);
-    note_letter_counts(m, e);
+    collect_reported_dead_letter_counts(m, e);
     m->account->numbers[SURVEY_MESSAGES] += item->numbers[SURVEY_MESSAGES];
     /* Every replica counts against the account's limit. */
     m->account->numbers[slice_eq_str(config.storage, "memory") ? SURVEY_MEMORY : SURVEY_STORAGE] +=
@@ -557,7 +557,7 @@ static void add_consumer(struct merger *m, const struct evidence *e)
 
 /* Returns the number of consecutive sightings, from index `at` on, that mention the same account, stream or
  * consumer. */
-static size_t count_same_entries(const struct merger *m, size_t at)
+static size_t count_reports_with_same_name(const struct merger *m, size_t at)
 {
     size_t n = 1;
     while (at + n < m->count && by_name(&m->sightings[at], &m->sightings[at + n]) == 0)
@@ -574,7 +574,7 @@ static bool allocate_lists(const struct merger *m)
 {
     struct survey *s = m->survey;
     size_t accounts = 1, streams = 1, consumers = 1;
-    for (size_t at = 0; at < m->count; at += count_same_entries(m, at)) {
+    for (size_t at = 0; at < m->count; at += count_reports_with_same_name(m, at)) {
         const struct js_view_name *name = &m->sightings[at].name;
         accounts += starts_account(m, at);
         streams += name->stream.len > 0 && name->consumer.len == 0;
@@ -590,7 +590,7 @@ static void make_items(struct merger *m)
 {
     for (size_t at = 0, n; at < m->count; at += n) {
         const struct sighting *first = &m->sightings[at];
-        n = count_same_entries(m, at);
+        n = count_reports_with_same_name(m, at);
         if (starts_account(m, at))
             start_account(m, first);
         if (first->name.stream.len == 0)
@@ -608,7 +608,7 @@ static int compare_consumer(const void *key, const void *item)
 
 /* Gives each consumer the number of its dead letters. It stays unknown unless every stream that takes them
  * has reported. */
-static void add_letter_counts(const struct merger *m)
+static void add_dead_letter_counts_to_consumers(const struct merger *m)
 {
     struct sum {
         double letters, parts;
@@ -664,7 +664,7 @@ static bool merge(struct merger *m, const struct survey_replies *replies)
     if (!allocate_lists(m))
         return false;
     make_items(m);
-    add_letter_counts(m);
+    add_dead_letter_counts_to_consumers(m);
     infer_account_problems(s);
     survey_finish_problems(s);
     return !arena_failed(s->arena) && !arena_failed(m->scratch);

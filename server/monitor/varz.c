@@ -196,7 +196,7 @@ static void put_limits_and_listeners(struct view_request *a, const struct option
     codec_json_put_int(w, "https_port", o->https_port);
     codec_json_put_float(w, "auth_timeout", o->auth_timeout_s);
     codec_json_put_int(w, "max_control_line", o->max_control_line);
-    codec_json_put_int(w, "max_connect_line", options_connect_line(o));
+    codec_json_put_int(w, "max_connect_line", options_max_connect_line(o));
     codec_json_put_int(w, "max_payload", o->max_payload);
     codec_json_put_int(w, "max_pending", o->max_pending);
     put_cluster(a, o);
@@ -292,7 +292,7 @@ static void put_algorithms(struct codec_json_writer *w, const char *key, unsigne
     codec_json_array_end(w);
 }
 
-/* Returns the algorithms of the server's and the operators' keys. There Ed25519 has its old name. */
+/* Returns the set of algorithms of the server's and the operators' keys, including Ed25519's old name. */
 static unsigned key_algorithms(const struct opt_operator *o)
 {
     unsigned set = JWT_OLD_HEADER;

@@ -101,7 +101,7 @@ slice ocsp_query(struct ocsp *o, const struct ocsp_query *ask, char *err, size_t
 
 static char *copy_of(slice s)
 {
-    return s.len == 0 ? NULL : must_text(s.ptr, s.len);
+    return s.len == 0 ? NULL : must_copy_as_string(s.ptr, s.len);
 }
 
 void ocsp_configure(struct ocsp *o, const struct options *options)

@@ -202,7 +202,7 @@ static void take_item(struct ocsp_cache *c, const char *key, const struct item *
     snprintf(e.expires, sizeof e.expires, "%.*s", LOG_SLICE(it->resp_expires));
     if (s2_stream_decode(it->resp, OCSP_RESPONSE_MAX, &e.der, &e.len) != S2_OK)
         return;
-    e.subject = must_text(it->subject.ptr, it->subject.len);
+    e.subject = must_copy_as_string(it->subject.ptr, it->subject.len);
     insert_entry(c, &e);
 }
 

@@ -377,7 +377,7 @@ bool staple_new(struct ocsp *o, enum tls_purpose purpose, const struct opt_tls *
     w->staple = net_staple_new();
     w->owner = o;
     w->purpose = purpose;
-    w->file = must_text(t->certs[0].cert_file.ptr, t->certs[0].cert_file.len);
+    w->file = must_copy_as_string(t->certs[0].cert_file.ptr, t->certs[0].cert_file.len);
     w->url = o->url == NULL ? NULL : must_strdup(o->url);
     bool ok = read_certificates(w, t, err, err_size);
     if (ok && purpose == TLS_OF_MONITORING) {

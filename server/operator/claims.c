@@ -310,7 +310,7 @@ static void on_peer_joined(void *ctx)
 struct claims *claims_new(struct client_host *host, struct server_info *info,
                           struct jwt_accounts *jwt_accounts)
 {
-    struct claims *c = must_aligned(alignof(struct claims), sizeof *c);
+    struct claims *c = must_aligned_alloc(alignof(struct claims), sizeof *c);
     memset(c, 0, sizeof *c);
     c->host = host;
     c->catch_up.fn = catch_up;

@@ -275,7 +275,8 @@ static bool names(const struct delete_request *r, slice account)
 }
 
 /* Applies another server's deletion. The request may have expired since it was executed there. */
-static void take_deletion(struct claims_call *c, struct jwt_account_work *w, slice account, slice text)
+static void apply_account_deletion_from_peer(struct claims_call *c, struct jwt_account_work *w, slice account,
+                                             slice text)
 {
     struct delete_request r;
     const bool had = resolver_has(w->resolver, account);
@@ -284,9 +285,10 @@ static void take_deletion(struct claims_call *c, struct jwt_account_work *w, sli
         return;
     const char *why = read_request(c->claims, w, text, &r);
     if (why == NULL)
-        why = !names(&r, account)                                         ? "the request does not name it"
-              : resolver_is_restored(w->resolver, account, r.jwt->issued) ? "it was restored since"
-                                                                          : delete_account(w, &r, account);
+        why = !names(&r, account) ? "the request does not name it"
+              : resolver_was_deletion_undone(w->resolver, account, r.jwt->issued)
+                  ? "it was restored since"
+                  : delete_account(w, &r, account);
     if (why != NULL)
         log_dbg(w->set->log, "Ignoring another server's deletion of account [%.*s]: %s",
                 LOG_SLICE(slice_first(account, NKEY_ID_MAX)), why);
@@ -297,8 +299,7 @@ static void take_deletion(struct claims_call *c, struct jwt_account_work *w, sli
 
 /* ---- lookup, pack and list requests ---- */
 
-/* Appends the line ACCOUNT|TEXT after the prefix, if there is a text, and frees that. Returns whether it did.
- */
+/* If there is a text, appends the prefix and ACCOUNT|TEXT, and frees the text. Returns whether it did. */
 static bool put_line(struct claims_call *c, slice prefix, slice account, uint8_t *text, size_t len)
 {
     const uint32_t all = (uint32_t)(prefix.len + account.len + 1 + len);
@@ -311,15 +312,15 @@ static bool put_line(struct claims_call *c, slice prefix, slice account, uint8_t
     return has_text;
 }
 
-static bool put_deletion(struct claims_call *c, const struct resolver *r, slice account)
+static bool append_account_deletion_line(struct claims_call *c, const struct resolver *r, slice account)
 {
     size_t len = 0;
     uint8_t *text = resolver_delete_request_of(r, account, &len);
     return put_line(c, SLICE_LIT("-"), account, text, len);
 }
 
-/* Each line of a deletion repeats its whole request. So a pack has at most DELETED_BYTES_MAX bytes of such
- * lines, and they begin at an account that changes with the time. */
+/* Each deleted account's line repeats the whole delete request. So a PACK reply has at most DELETED_BYTES_MAX
+ * bytes of such lines, and the first account varies with the time. */
 #define DELETED_BYTES_MAX ((size_t)16 << 20)
 
 struct packing {
@@ -333,16 +334,16 @@ static void count_deletion(void *ctx, slice)
     ((struct packing *)ctx)->end++;
 }
 
-static void pack_deletion(void *ctx, slice account)
+static void add_deletion_to_pack_reply(void *ctx, slice account)
 {
     struct packing *p = ctx;
     if (p->seen >= p->first && p->seen < p->end && p->call->texts.len < DELETED_BYTES_MAX &&
         !resolver_has(p->resolver, account))
-        put_deletion(p->call, p->resolver, account);
+        append_account_deletion_line(p->call, p->resolver, account);
     p->seen++;
 }
 
-static void pack_deletions(struct claims_call *c, const struct jwt_account_work *w)
+static void add_deletions_to_pack_reply(struct claims_call *c, const struct jwt_account_work *w)
 {
     struct packing all = {.call = c, .resolver = w->resolver};
     resolver_each_deleted(w->resolver, count_deletion, &all);
@@ -350,8 +351,8 @@ static void pack_deletions(struct claims_call *c, const struct jwt_account_work 
         return;
     struct packing before = all;
     all.first = before.end = hash_bytes(slice_make(&w->now, sizeof w->now), 0) % all.end;
-    resolver_each_deleted(w->resolver, pack_deletion, &all);
-    resolver_each_deleted(w->resolver, pack_deletion, &before);
+    resolver_each_deleted(w->resolver, add_deletion_to_pack_reply, &all);
+    resolver_each_deleted(w->resolver, add_deletion_to_pack_reply, &before);
 }
 
 static void run_lookup(struct claims_call *c, struct jwt_account_work *w)
@@ -361,14 +362,14 @@ static void run_lookup(struct claims_call *c, struct jwt_account_work *w)
         return; /* An invalid key gets no reply. */
     uint8_t *text = resolver_text(w->resolver, c->account, &len);
     if (text != NULL || !slice_eq_str(c->data, CLAIMS_WANTS_DELETION) ||
-        !put_deletion(c, w->resolver, c->account))
+        !append_account_deletion_line(c, w->resolver, c->account))
         claims_put_text(c, slice_make(text, len));
     free(text);
-    /* A cache asks for the system account in each round, and so learns of the accounts that it has not
-     * loaded. */
+    /* A cache resolver looks up the system account in each refresh. That reply lists all deletions, including
+     * those of accounts that the cache has not loaded. */
     if (slice_eq_str(c->data, CLAIMS_WANTS_DELETION) &&
         slice_eq(c->account, settings_options(client_settings(c->claims->host))->system_account))
-        pack_deletions(c, w);
+        add_deletions_to_pack_reply(c, w);
 }
 
 static void run_pack(struct claims_call *c, struct jwt_account_work *w)
@@ -377,7 +378,7 @@ static void run_pack(struct claims_call *c, struct jwt_account_work *w)
     resolver_hash(w->resolver, hash);
     bool same = c->data.len == sizeof hash && memcmp(c->data.ptr, hash, sizeof hash) == 0;
     if (!same)
-        pack_deletions(c, w);
+        add_deletions_to_pack_reply(c, w);
     for (size_t i = 0; !same && i < resolver_count(w->resolver); i++) {
         size_t len = 0;
         uint8_t *text = resolver_text(w->resolver, resolver_at(w->resolver, i), &len);
@@ -461,7 +462,7 @@ static void run_peer_reply(struct claims_call *c, struct jwt_account_work *w)
         slice text = bar == NULL ? line : slice_from(line, (size_t)(bar - line.ptr) + 1);
         slice account = bar == NULL ? c->account : slice_first(line, (size_t)(bar - line.ptr));
         if (slice_starts(account, SLICE_LIT("-")) && is_dir_resolver(w))
-            take_deletion(c, w, slice_from(account, 1), text);
+            apply_account_deletion_from_peer(c, w, slice_from(account, 1), text);
         else if (line.len > 0)
             take_reply(c, w, account, text);
     }

@@ -363,7 +363,7 @@ bool jwt_accounts_prepare(struct jwt_accounts *t, const struct options *o, struc
     if (r == NULL)
         snprintf(err, SETTINGS_ERROR_MAX, "%.400s", why);
     else
-        resolver_inherit(r, t->resolver);
+        resolver_inherit_newer_jwts(r, t->resolver);
     if (r != NULL && resolver_kind(r) == OPT_RESOLVER_URL)
         prepare_url_accounts(t, s, t->next_url, now);
     if (r == NULL || !load_system(t, s, r, o, now, err)) {
@@ -763,7 +763,7 @@ void jwt_accounts_stop(struct jwt_accounts *t)
 
 struct jwt_accounts *jwt_accounts_new(const struct jwt_accounts_config *cfg)
 {
-    struct jwt_accounts *t = must_aligned(alignof(struct jwt_accounts), sizeof *t);
+    struct jwt_accounts *t = must_aligned_alloc(alignof(struct jwt_accounts), sizeof *t);
     memset(t, 0, sizeof *t);
     t->loader = (struct account_loader){.fetch = fetch, .demand = demand, .is_gone = is_gone};
     t->demands = jwt_account_demands_new(cfg->host->env, &t->loader);

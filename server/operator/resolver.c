@@ -163,7 +163,8 @@ static int read_account(const struct resolver *r, slice account, const char *suf
 
 /* [any thread] Sets *out to the JWT in one of the account's files, or to NULL if that holds none. Returns
  * false if the file could not be read. */
-static bool read_any_jwt(const struct resolver *r, slice account, const char *suffix, struct jwt **out)
+static bool read_jwt_file_with_suffix(const struct resolver *r, slice account, const char *suffix,
+                                      struct jwt **out)
 {
     char err[JWT_ERROR_MAX] = "";
     uint8_t *text;
@@ -174,10 +175,10 @@ static bool read_any_jwt(const struct resolver *r, slice account, const char *su
     return rc == 0 && strcmp(err, "out of memory") != 0;
 }
 
-/* [any thread] Like read_any_jwt, for the file with the account's own JWT. */
+/* [any thread] Like read_jwt_file_with_suffix, for the file with the account's own JWT. */
 static bool read_jwt(const struct resolver *r, slice account, struct jwt **out)
 {
-    const bool ok = read_any_jwt(r, account, LIVE, out);
+    const bool ok = read_jwt_file_with_suffix(r, account, LIVE, out);
     if (*out != NULL && !slice_eq((*out)->subject, account)) {
         jwt_unref(*out);
         *out = NULL;
@@ -195,7 +196,7 @@ static bool read_issue_time(const struct resolver *r, slice account, const char 
     path_of(r, slice_first(account, NKEY_ID_MAX), suffix, path);
     const bool is_absent = !is_dir_resolver(r) || !nkey_is_id(account, CODEC_NKEY_ACCOUNT) ||
                            disk_stat(r->disk, path, &st) == -ENOENT;
-    const bool ok = is_absent || read_any_jwt(r, account, suffix, &t);
+    const bool ok = is_absent || read_jwt_file_with_suffix(r, account, suffix, &t);
     *issued = t != NULL && (!slice_eq(t->subject, account) || trust_key_has_signed(r->trust, t)) ? t->issued
                                                                                                  : NEVER;
     jwt_unref(t);
@@ -259,8 +260,8 @@ static bool has_room(struct resolver *r)
     return remove_jwt(r, oldest);
 }
 
-/* Returns whether the stored JWT stays in place of `text`, which was issued at `issued`. Within one second a
- * push wins. Otherwise the greater text does, so that all servers choose the same one. */
+/* Returns whether the stored JWT is kept instead of `text`, which was issued at `issued`. If both are from
+ * the same second, a pushed JWT wins, and in a merge the greater text wins, so that all servers agree. */
 static bool stored_jwt_wins(const struct resolver *r, const struct kept *k, slice text, int64_t issued,
                             bool merge)
 {
@@ -358,7 +359,7 @@ bool resolver_has(const struct resolver *r, slice account)
 static int keep_request(struct resolver *r, slice account, slice request, int64_t issued)
 {
     struct jwt *old;
-    if (!read_any_jwt(r, account, DELETED, &old))
+    if (!read_jwt_file_with_suffix(r, account, DELETED, &old))
         return -EIO;
     const bool is_request = old != NULL && !slice_eq(old->subject, account);
     const bool stays = is_request
@@ -383,7 +384,7 @@ const char *resolver_delete(struct resolver *r, slice account, slice request, in
                : "its file could not be removed";
 }
 
-bool resolver_is_restored(const struct resolver *r, slice account, int64_t issued)
+bool resolver_was_deletion_undone(const struct resolver *r, slice account, int64_t issued)
 {
     int64_t undone;
     return read_issue_time(r, account, RESTORED, &undone) && undone != NEVER && issued <= undone;
@@ -613,7 +614,7 @@ struct resolver *resolver_open(const struct opt_operator *o, struct trust *trust
     return NULL;
 }
 
-void resolver_inherit(struct resolver *r, const struct resolver *old)
+void resolver_inherit_newer_jwts(struct resolver *r, const struct resolver *old)
 {
     for (size_t i = 0; r->o.kind == OPT_RESOLVER_MEMORY && old != NULL && i < r->count; i++) {
         struct kept *k = &r->list[i];

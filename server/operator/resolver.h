@@ -33,7 +33,7 @@ struct resolver;
 struct resolver *resolver_open(const struct opt_operator *o, struct trust *trust, struct disk *disk,
                                int64_t now, char err[RESOLVER_ERROR_MAX]);
 /* After a reload, gives a memory resolver the JWTs of `old` that are newer than its preloads. */
-void resolver_inherit(struct resolver *r, const struct resolver *old);
+void resolver_inherit_newer_jwts(struct resolver *r, const struct resolver *old);
 /* Frees the resolver. NULL is allowed. */
 void resolver_close(struct resolver *r);
 
@@ -60,7 +60,7 @@ const char *resolver_why_superseded(const struct resolver *r, const struct jwt *
  * was issued at `issued`. Returns NULL, or a static text if the JWT is newer than that or the disk fails. */
 const char *resolver_delete(struct resolver *r, slice account, slice request, int64_t issued);
 /* Returns whether release 0.7.0 has restored the account after a delete request of that time. */
-bool resolver_is_restored(const struct resolver *r, slice account, int64_t issued);
+bool resolver_was_deletion_undone(const struct resolver *r, slice account, int64_t issued);
 /* Returns the request that has deleted the account, which the caller frees, or NULL. */
 uint8_t *resolver_delete_request_of(const struct resolver *r, slice account, size_t *len);
 /* Calls `fn` for each account that may have a stored delete request. */

@@ -34,7 +34,7 @@ static void set_soft_limits(bool raised)
     }
 }
 
-static void use_reserve(bool on)
+static void set_address_reserve_usable(bool on)
 {
     static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
     if (on)
@@ -45,7 +45,7 @@ static void use_reserve(bool on)
 }
 
 /* Each thread's stack counts in full, and the usual 8 MiB would leave a small limit no room for messages. */
-static void shrink_stacks(void)
+static void reduce_default_thread_stack_size(void)
 {
     pthread_attr_t attributes;
     size_t size = 0;
@@ -67,9 +67,9 @@ void address_limits_start(void)
     }
     if (address_limit() == 0)
         return;
-    shrink_stacks();
+    reduce_default_thread_stack_size();
     set_soft_limits(false);
-    must_set_reserve(use_reserve);
+    must_set_reserve(set_address_reserve_usable);
 }
 
 int64_t address_limit(void)
@@ -90,7 +90,7 @@ static bool read_mapped_pages(int64_t pages[LIMITS])
     return len > 0 && sscanf(text, "%" SCNd64 " %*s %*s %*s %*s %" SCNd64, &pages[SPACE], &pages[DATA]) == 2;
 }
 
-double address_limit_share(int64_t unused)
+double address_limit_used_fraction(int64_t unused)
 {
     int64_t pages[LIMITS];
     double most = 0;

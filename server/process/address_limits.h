@@ -22,6 +22,6 @@ int64_t address_limit(void);
 
 /* Returns the largest share that the process uses of a lowered limit, where 1 is all of it, or 0 if that is
  * unknown. `unused` is the number of mapped bytes that the allocator holds free. It does not allocate. */
-double address_limit_share(int64_t unused);
+double address_limit_used_fraction(int64_t unused);
 
 #endif

@@ -26,7 +26,7 @@ static const struct partition *partition_of(slice region)
     return p;
 }
 
-bool s3_variable_is(const struct s3_config *c, const char *name, const char *value)
+bool s3_env_variable_equals(const struct s3_config *c, const char *name, const char *value)
 {
     slice text = s3_variable(c, name);
     return text.len > 0 && strcasecmp((const char *)text.ptr, value) == 0;
@@ -35,8 +35,8 @@ bool s3_variable_is(const struct s3_config *c, const char *name, const char *val
 void s3_aws_host(const struct s3_config *c, enum s3_service service, char host[HTTP_HOST_MAX])
 {
     const struct partition *p = partition_of(c->region);
-    bool fips = s3_variable_is(c, "AWS_USE_FIPS_ENDPOINT", "true");
-    bool dual = s3_variable_is(c, "AWS_USE_DUALSTACK_ENDPOINT", "true");
+    bool fips = s3_env_variable_equals(c, "AWS_USE_FIPS_ENDPOINT", "true");
+    bool dual = s3_env_variable_equals(c, "AWS_USE_DUALSTACK_ENDPOINT", "true");
     /* In GovCloud the ordinary address of STS is the FIPS one. */
     if (service == S3_SERVICE_STS && !dual && slice_starts(c->region, SLICE_LIT("us-gov-")))
         fips = false;
@@ -51,9 +51,9 @@ slice s3_instance_endpoint(const struct s3_config *c)
     slice named = s3_variable(c, "AWS_EC2_METADATA_SERVICE_ENDPOINT");
     if (named.len > 0)
         return named;
-    if (s3_variable_is(c, mode, "IPv6"))
+    if (s3_env_variable_equals(c, mode, "IPv6"))
         return SLICE_LIT("http://[fd00:ec2::254]");
-    return s3_variable(c, mode).len == 0 || s3_variable_is(c, mode, "IPv4")
+    return s3_variable(c, mode).len == 0 || s3_env_variable_equals(c, mode, "IPv4")
                ? SLICE_LIT("http://169.254.169.254")
                : SLICE_EMPTY;
 }

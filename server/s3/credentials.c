@@ -303,7 +303,7 @@ static bool from_instance(struct search *s)
 {
     slice endpoint = s3_instance_endpoint(s->config);
     s->source = "the instance";
-    if (s3_variable_is(s->config, "AWS_EC2_METADATA_DISABLED", "true"))
+    if (s3_env_variable_equals(s->config, "AWS_EC2_METADATA_DISABLED", "true"))
         return fail(s, "AWS_EC2_METADATA_DISABLED is set");
     if (endpoint.len == 0)
         return fail(s, "AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE must be IPv4 or IPv6");

@@ -488,7 +488,7 @@ const char *s3_config_check(const struct s3_config *given)
     if (c->address_style.len > 0 && !slice_eq_str(c->address_style, "path") &&
         !slice_eq_str(c->address_style, "virtual"))
         return "address_style must be \"path\" or \"virtual\"";
-    if (c->endpoint.len == 0 && s3_variable_is(c, "AWS_USE_FIPS_ENDPOINT", "true") &&
+    if (c->endpoint.len == 0 && s3_env_variable_equals(c, "AWS_USE_FIPS_ENDPOINT", "true") &&
         slice_starts(region, SLICE_LIT("cn-")))
         return "AWS_USE_FIPS_ENDPOINT is set, but this region has no FIPS address";
     if ((c->access_key.len == 0) != (c->secret_key.len == 0) ||

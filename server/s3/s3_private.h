@@ -70,7 +70,7 @@ bool s3_host_is_google(const char *host);
 enum s3_service { S3_SERVICE_S3, S3_SERVICE_STS };
 
 /* Returns whether a variable of the environment has this value, in any case. */
-bool s3_variable_is(const struct s3_config *, const char *name, const char *value);
+bool s3_env_variable_equals(const struct s3_config *, const char *name, const char *value);
 /* Writes the host of a service in the configuration's region, which must be set. */
 void s3_aws_host(const struct s3_config *, enum s3_service, char host[HTTP_HOST_MAX]);
 /* Returns the URL of the instance's metadata service, or an empty text if the environment's mode is invalid.

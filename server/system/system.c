@@ -295,7 +295,7 @@ static bool serve_monitor(struct system *s)
     return s->replies != NULL;
 }
 
-static void subscribe_for_other_server_id(struct net_task *task, struct net_loop *)
+static void subscribe_for_alternate_server_id(struct net_task *task, struct net_loop *)
 {
     struct other_id *id = CONTAINER_OF(task, struct other_id, task);
     struct system *s = id->system;
@@ -307,10 +307,10 @@ static void subscribe_for_other_server_id(struct net_task *task, struct net_loop
     id->sub = internal_sub_subscribe(&s->box, s->account, slice_str(subject), SLICE_EMPTY, TAG_SERVER);
 }
 
-static void on_key_made(void *ctx, enum nkey_alg alg)
+static void on_server_key_created(void *ctx, enum nkey_alg alg)
 {
     struct system *s = ctx;
-    s->other_ids[alg].task.fn = subscribe_for_other_server_id;
+    s->other_ids[alg].task.fn = subscribe_for_alternate_server_id;
     s->other_ids[alg].system = s;
     net_post(&s->config.host->loops->loops[0], &s->other_ids[alg].task);
 }
@@ -321,7 +321,7 @@ struct system *system_new(const struct system_config *config)
 {
     struct system *s = must_calloc(1, sizeof *s);
     s->config = *config;
-    config->host->key_made = on_key_made;
+    config->host->key_made = on_server_key_created;
     config->host->key_made_ctx = s;
     return s;
 }

@@ -37,7 +37,7 @@ static void put_user(struct codec_json_writer *w, const struct accounts *t, cons
     codec_json_object_end(w);
 }
 
-static bool may_see_problems(const struct origin *from)
+static bool may_requestor_see_health_problems(const struct origin *from)
 {
     struct client_info publisher = {.rtt = 0};
     if (from->from != FROM_CLIENT || from->client == NULL)
@@ -58,7 +58,7 @@ static void put_answer(struct user_info *u, const struct origin *from, const str
     codec_json_object(&w);
     server_info_put(u->server, &w);
     put_user(&w, accounts_now(&u->server->host->accounts), &asks, &publisher);
-    if (slice_eq_str(m->data, USER_INFO_WITH_PROBLEMS) && may_see_problems(from))
+    if (slice_eq_str(m->data, USER_INFO_WITH_PROBLEMS) && may_requestor_see_health_problems(from))
         monitor_put_problems(u->monitor, &w, asks.account);
     codec_json_object_end(&w);
 }
@@ -67,7 +67,7 @@ struct scan_request {
     struct user_info *info;
     struct delivery *delivery; /* the delivery state of the requestor's loop */
     slice reply;
-    slice account; /* The reply lists the problems of this account. If it is empty, so is the reply. */
+    slice account; /* The account whose problems the reply lists, or empty for an empty reply. */
     uint8_t bytes[];
 };
 
@@ -134,7 +134,7 @@ static slice next_word(slice *rest)
     return word;
 }
 
-static void answer_peer(struct user_info *u, struct delivery *d, slice body)
+static void reply_to_forwarded_problem_request(struct user_info *u, struct delivery *d, slice body)
 {
     slice account = slice_from(body, strlen(USER_INFO_OF_PEER));
     const slice id = next_word(&account), reply = next_word(&account);
@@ -151,12 +151,12 @@ static enum delivery_verdict answer(struct delivery_service *s, struct delivery 
     const bool is_from_peer = from->from == FROM_ROUTE || from->from == FROM_GATEWAY;
     const bool names_server = slice_starts(m->data, SLICE_LIT(USER_INFO_OF_PEER));
     if (is_from_peer && names_server && m->hdr.len == 0)
-        answer_peer(u, d, m->data);
+        reply_to_forwarded_problem_request(u, d, m->data);
     if (m->reply.len == 0 || system == NULL || is_from_peer)
         return DELIVERY_YES;
-    if (names_server && may_see_problems(from)) {
+    if (names_server && may_requestor_see_health_problems(from)) {
         pass_to_peer(d, system, m);
-    } else if (!slice_eq_str(m->data, USER_INFO_SCAN) || !may_see_problems(from) ||
+    } else if (!slice_eq_str(m->data, USER_INFO_SCAN) || !may_requestor_see_health_problems(from) ||
                !begin_scan(u, d, m->reply, SLICE_EMPTY)) {
         SCOPED_OUT json = {.grow = array_grow_out};
         put_answer(u, from, m, &json);

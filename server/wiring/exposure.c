@@ -11,7 +11,7 @@
     "HTTP/1.1 403 Forbidden\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" REFUSAL "\n"
 #define MQTT_REFUSAL "\x20\x02\x00\x05" /* A CONNACK with "not authorized". */
 
-bool exposure_refuses(struct client_host *h, enum opt_port_kind kind, const char *address)
+bool exposure_must_refuse_public_address(struct client_host *h, enum opt_port_kind kind, const char *address)
 {
     if (restriction_is_private_address(address))
         return false;
@@ -35,7 +35,7 @@ static bool admits(const struct net_guard *g, struct net_loop *l, struct env_pip
                  : kind == OPT_PORT_MQTT ? SLICE_LIT(MQTT_REFUSAL)
                  : kind == OPT_PORT_NATS ? SLICE_LIT(NATS_REFUSAL)
                                          : SLICE_LIT(PEER_REFUSAL);
-        if (exposure_refuses(h, kind, address))
+        if (exposure_must_refuse_public_address(h, kind, address))
             return false;
     }
     /* NATS and MQTT clients check the memory budget themselves. The cluster and monitoring are exempt. */

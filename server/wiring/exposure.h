@@ -16,6 +16,6 @@
 struct net_guard exposure_listener_guard(struct client_host *, enum opt_port_kind);
 
 /* Returns true if `address` is public, and then logs that the port refuses the peer. */
-bool exposure_refuses(struct client_host *, enum opt_port_kind, const char *address);
+bool exposure_must_refuse_public_address(struct client_host *, enum opt_port_kind, const char *address);
 
 #endif

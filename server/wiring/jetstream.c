@@ -181,7 +181,8 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
     if (hub && !shared)
         log_inf(h->log, "Standalone server started in clustered mode do not support extending domains");
     char chosen[DISK_PATH_MAX];
-    const char *dir = store_place_choose(js, h->env->disk, h->log, chosen, err, JETSTREAM_ERROR_MAX);
+    const char *dir =
+        store_place_choose_directory(js, h->env->disk, h->log, chosen, err, JETSTREAM_ERROR_MAX);
     if (dir == NULL)
         return NULL;
     const struct js_node_options no = {
@@ -214,7 +215,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         .domain = js->domain,
         .has_leaf_links = o->leafnodes.port != 0 || o->leafnodes.remote_count > 0 || o->cluster.port != 0,
         .mqtt_edge = mqtt_is_edge(o),
-        .mqtt_site = mqtt_is_site(o),
+        .mqtt_site = mqtt_is_leaf_with_own_streams(o),
         .system_account = o->system_account.len > 0 ? o->system_account : SLICE_LIT(ACCOUNT_SYSTEM),
         .confirm_change = js->confirm_change,
         .lenient = !js->strict,

@@ -115,7 +115,7 @@ static bool take_default_tls(struct ocsp *ocsp, struct leaf_options *lo, char er
 }
 
 /* Lists the accounts in default_js_domain, beginning with those for which it has an empty domain. */
-static void list_redirected_accounts(const struct options *o, struct leaf_options *lo)
+static void list_accounts_with_default_js_domain(const struct options *o, struct leaf_options *lo)
 {
     const struct opt_pairs *d = &o->default_domains;
     slice *names = arena_array(o->arena, 2 * d->count + 1, sizeof *names);
@@ -144,7 +144,7 @@ static bool joins(void *js, bool same_domain)
 
 static bool is_apart_from_hub(void *js)
 {
-    return js_node_is_apart_from_hub(js);
+    return js_node_is_independent_of_hub(js);
 }
 
 static void reached(void *js, slice account, bool there)
@@ -185,12 +185,12 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
                  .domain = o->jetstream.domain,
                  .api_lvl = settings->info.api_lvl},
     };
-    list_redirected_accounts(o, &lo);
+    list_accounts_with_default_js_domain(o, &lo);
     lo.mqtt_edge = mqtt_is_edge(o);
     lo.serves_mqtt = o->mqtt.l.port != 0;
     lo.mqtt_domain = o->mqtt.js_domain;
-    lo.mqtt_site = mqtt_is_site(o);
-    lo.mqtt_cluster_site = mqtt_is_cluster_site(o);
+    lo.mqtt_site = mqtt_is_leaf_with_own_streams(o);
+    lo.mqtt_cluster_site = mqtt_is_leaf_cluster_with_own_streams(o);
     lo.no_extension = !o->jetstream.enabled && o->jetstream.domain.len == 0 &&
                       !slice_eq_str(o->jetstream.extension_hint, "will_extend");
     lo.may_extend_hub = jetstream_has_hub(o) && jetstream_is_clustered(o) && !lo.no_extension &&

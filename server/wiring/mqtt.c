@@ -89,16 +89,16 @@ bool mqtt_is_edge(const struct options *o)
            o->cluster.port == 0 && o->gateway.name.len == 0;
 }
 
-bool mqtt_is_site(const struct options *o)
+bool mqtt_is_leaf_with_own_streams(const struct options *o)
 {
     return o->mqtt.l.port != 0 && o->jetstream.enabled && o->jetstream.domain.len == 0 &&
            o->mqtt.js_domain.len == 0 && o->leafnodes.remote_count > 0 && o->server_name.len > 0 &&
            !jetstream_is_clustered(o);
 }
 
-/* A member counts if it has only one of MQTT and JetStream, because the others may have the second. A
- * single server that extends its hub counts as a cluster. */
-bool mqtt_is_cluster_site(const struct options *o)
+/* A cluster member qualifies with either MQTT or JetStream, because other members may have the other. A
+ * single server that extends its hub's JetStream counts as a cluster. */
+bool mqtt_is_leaf_cluster_with_own_streams(const struct options *o)
 {
     return (o->mqtt.l.port != 0 || o->jetstream.enabled) && o->jetstream.domain.len == 0 &&
            o->mqtt.js_domain.len == 0 && o->leafnodes.remote_count > 0 &&
@@ -120,11 +120,11 @@ bool mqtt_server_is_needed(const struct options *o)
 
 static slice mqtt_site_name(const struct options *o)
 {
-    if (mqtt_is_site(o))
+    if (mqtt_is_leaf_with_own_streams(o))
         return o->server_name;
-    return !mqtt_is_cluster_site(o)  ? SLICE_EMPTY
-           : o->cluster.name.len > 0 ? o->cluster.name
-                                     : o->server_name;
+    return !mqtt_is_leaf_cluster_with_own_streams(o) ? SLICE_EMPTY
+           : o->cluster.name.len > 0                 ? o->cluster.name
+                                                     : o->server_name;
 }
 
 static struct mqtt_settings settings_of(const struct mqtt_server *s, const struct options *o)
@@ -211,7 +211,7 @@ int mqtt_server_listen(struct mqtt_server *s, const struct options *o)
     char reason[ERRTEXT_MAX];
     uint16_t port = l->port < 0 ? 0 : (uint16_t)l->port;
     s->listener = net_listener_new(s->clients->loops, &handler, s);
-    net_listener_guard(s->listener, exposure_listener_guard(s->clients, OPT_PORT_MQTT));
+    net_listener_set_guard(s->listener, exposure_listener_guard(s->clients, OPT_PORT_MQTT));
     int bound = net_listener_open_host(s->listener, s->clients->env, (const char *)l->host.ptr, port);
     if (bound < 0) {
         log_ftl(s->clients->log, "Unable to listen for MQTT connections: listen tcp %.*s:%u: bind: %s",

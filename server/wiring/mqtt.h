@@ -12,9 +12,9 @@ struct mqtt_server;
 /* Returns whether the options describe an edge server (mqtt/delivery/edge.h). */
 bool mqtt_is_edge(const struct options *o);
 /* Returns whether the server is an MQTT site: a named leaf node with MQTT's streams but no domain. */
-bool mqtt_is_site(const struct options *o);
+bool mqtt_is_leaf_with_own_streams(const struct options *o);
 /* Returns whether these options make the server's cluster an MQTT site for the hubs that it dials. */
-bool mqtt_is_cluster_site(const struct options *o);
+bool mqtt_is_leaf_cluster_with_own_streams(const struct options *o);
 /* Returns whether the server has an mqtt block, or may have to relay the MQTT messages of other servers. */
 bool mqtt_server_is_needed(const struct options *o);
 /* Creates the host from the mqtt block, without listening yet. `jetstream` points to the server's JetStream

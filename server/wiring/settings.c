@@ -35,7 +35,7 @@ static const char *text(slice s)
 }
 
 /* Returns the pinned certificates as a list that ends in NULL, or NULL if there are none. */
-static const char **pins_of(const struct opt_tls *t)
+static const char **pinned_certificates_of(const struct opt_tls *t)
 {
     if (t == NULL || t->pinned.count == 0)
         return NULL;
@@ -114,7 +114,7 @@ static bool take_tls(struct client_settings *s, const struct options *o, struct 
     s->tls_first = t->first != OPT_TLS_FIRST_OFF;
     s->tls_first_fallback = t->first == OPT_TLS_FIRST_AUTO ? t->first_delay_ns : 0;
     s->tls_rate_limit = count_clamp(t->rate_limit);
-    s->tls_pins = pins_of(t);
+    s->tls_pins = pinned_certificates_of(t);
     return true;
 }
 
@@ -128,7 +128,7 @@ static void take_listener(struct client_listener *to, const struct opt_listener 
         .tls = l->tls != NULL,
         .tls_verify = l->tls != NULL && l->tls->verify,
         .tls_map = l->tls != NULL && l->tls->verify_and_map,
-        .tls_pins = pins_of(l->tls),
+        .tls_pins = pinned_certificates_of(l->tls),
         .auth_timeout = duration_of_seconds(l->auth_timeout_s),
         .auth = {.on = l->user.len > 0 || l->token.len > 0 || l->no_auth_user.len > 0,
                  .user = l->user,
@@ -229,7 +229,7 @@ struct client_settings *settings_new(struct options *o, const struct settings_co
     s->max_payload = o->max_payload;
     s->max_pending = size_clamp(o->max_pending);
     s->max_control_line = (uint32_t)above_0(o->max_control_line, DEFAULT_CONTROL_LINE);
-    s->max_connect_line = options_connect_line(o);
+    s->max_connect_line = options_max_connect_line(o);
     s->max_subs = count_clamp(o->max_subscriptions);
     s->max_sub_tokens = (uint32_t)o->max_sub_tokens;
     s->ping_interval = above_0(o->ping_interval_ns, DEFAULT_PING_NS);

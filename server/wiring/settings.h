@@ -44,7 +44,7 @@ struct settings_jwts {
     bool (*describe)(struct jwt_account_set *, int64_t now, struct arena *, struct accounts_config *cfg);
     struct jwt_account_set *set; /* the accounts from JWTs, or NULL */
 };
-/* The table of accounts and users; `old` as in accounts_new. */
+/* Builds the table of accounts and users. accounts_new describes `old`. */
 struct accounts *settings_accounts(const struct options *o, struct client_host *h, unsigned slots,
                                    uint64_t *last_id, struct accounts *old, struct epoch_reader *r,
                                    struct settings_jwts jwts, char err[SETTINGS_ERROR_MAX]);

@@ -38,7 +38,7 @@ static bool has_store(struct disk *d, const char *dir)
            (files_list_dir(d, path, &list) != STORE_OK || list.count > 0);
 }
 
-static void add_persistent_place(struct places *p, const char *base, const char *rest)
+static void add_persistent_store_dir_candidate(struct places *p, const char *base, const char *rest)
 {
     char *dir = p->dirs[p->count];
     if (base != NULL && base[0] == '/' && snprintf(dir, DISK_PATH_MAX, "%s/%s", base, rest) < DISK_PATH_MAX &&
@@ -56,8 +56,8 @@ static void find_places(const struct opt_jetstream *js, struct places *p)
     p->count = FIRST_LASTING;
     if (home == NULL && getpwuid_r(geteuid(), &user, room, sizeof room, &found) == 0 && found != NULL)
         home = found->pw_dir; /* A service may have no HOME. */
-    add_persistent_place(p, variable("XDG_STATE_HOME"), "midge");
-    add_persistent_place(p, home, ".local/state/midge");
+    add_persistent_store_dir_candidate(p, variable("XDG_STATE_HOME"), "midge");
+    add_persistent_store_dir_candidate(p, home, ".local/state/midge");
 }
 
 /* Returns whether TMPDIR was set for this process, as by a test script, and not for the whole login. */
@@ -88,9 +88,9 @@ static bool prefers_temporary_dir(struct disk *d)
            exists(d, "/.dockerenv") || exists(d, "/run/.containerenv");
 }
 
-/* Returns whether a new store may be made in the directory. One on a volume that is not mounted is chosen
- * too, so that the start fails: the store may be on that volume. */
-static bool takes_new_store(struct disk *d, const char *dir)
+/* Returns whether a new store may be created in the directory. It also returns true if the directory's volume
+ * is not mounted, so that the start fails: the store may be on that volume. */
+static bool may_create_store_in_directory(struct disk *d, const char *dir)
 {
     char point[DISK_PATH_MAX], probe[DISK_PATH_MAX];
     if (mounts_find_missing(d, dir, point))
@@ -99,8 +99,8 @@ static bool takes_new_store(struct disk *d, const char *dir)
            disk_rmdir(d, probe) == 0;
 }
 
-/* Returns the index of the place, or p->count with a message. */
-static size_t choose_default(const struct places *p, struct disk *d, char *err, size_t size)
+/* Returns the index of the chosen directory, or p->count with a message in `err`. */
+static size_t choose_default_store_dir(const struct places *p, struct disk *d, char *err, size_t size)
 {
     size_t found = p->count;
     for (size_t i = 0; i < p->count; i++) {
@@ -116,7 +116,7 @@ static size_t choose_default(const struct places *p, struct disk *d, char *err, 
         found = i;
     }
     for (size_t i = FIRST_LASTING; found == p->count && i < p->count && !prefers_temporary_dir(d); i++)
-        found = takes_new_store(d, p->dirs[i]) ? i : found;
+        found = may_create_store_in_directory(d, p->dirs[i]) ? i : found;
     return found < p->count ? found : TEMPORARY;
 }
 
@@ -141,15 +141,15 @@ static bool check_mount(struct disk *d, struct log *log, const char *dir, char *
     return false;
 }
 
-const char *store_place_choose(const struct opt_jetstream *js, struct disk *d, struct log *log,
-                               char room[DISK_PATH_MAX], char *err, size_t size)
+const char *store_place_choose_directory(const struct opt_jetstream *js, struct disk *d, struct log *log,
+                                         char room[DISK_PATH_MAX], char *err, size_t size)
 {
     const char *dir = (const char *)js->store_dir.ptr;
     struct places p = {0};
     if (js->store_dir.len > 0)
         return check_mount(d, log, dir, err, size) ? dir : NULL;
     find_places(js, &p);
-    size_t at = choose_default(&p, d, err, size);
+    size_t at = choose_default_store_dir(&p, d, err, size);
     if (at == p.count || !check_mount(d, log, p.dirs[at], err, size))
         return NULL;
     if (at == TEMPORARY)

@@ -20,7 +20,7 @@
 
 /* Returns the directory, which is a string of the options or `room`. Returns NULL with a message if there are
  * two stores, or if a new store would lie on a volume of fstab that is not mounted. */
-const char *store_place_choose(const struct opt_jetstream *, struct disk *, struct log *,
-                               char room[DISK_PATH_MAX], char *err, size_t size);
+const char *store_place_choose_directory(const struct opt_jetstream *, struct disk *, struct log *,
+                                         char room[DISK_PATH_MAX], char *err, size_t size);
 
 #endif

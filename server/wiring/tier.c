@@ -16,7 +16,7 @@ struct bucket *tier_open_bucket(struct env *env, const struct opt_tier *o, const
 {
     char own[DISK_PATH_MAX];
     const char *witness = store_dir != NULL && files_path(own, store_dir, TIER_DIRECTORY) ? own : NULL;
-    struct s3_config s3 = opt_tier_s3(env, o);
+    struct s3_config s3 = opt_tier_s3_config(env, o);
     s3.caller_retries = store_dir != NULL; /* A command has no store. */
     if (env->bucket != NULL)
         return env->bucket;

@@ -104,11 +104,12 @@ static bool repeats(void *ctx, const char *address, slice text)
     return log_peer_repeats(((struct websocket_server *)ctx)->clients, LOG_ERR, address, text);
 }
 
-/* Returns the rule that keeps this kind of peer off the port, and how to admit it, or NULL. `tls` is the
- * block of the peer's own port. */
-static const char *refusal_of(const struct options *o, enum websocket_path path, const struct opt_tls *tls)
+/* Returns the rule that keeps this kind of peer off the WebSocket port, with advice, or NULL. `tls` is the
+ * TLS block of the port that such peers normally use. */
+static const char *why_websocket_port_refuses_peer(const struct options *o, enum websocket_path path,
+                                                   const struct opt_tls *tls)
 {
-    if (path != WEBSOCKET_MQTT && options_websocket_is_for_mqtt(o, path == WEBSOCKET_LEAF))
+    if (path != WEBSOCKET_MQTT && options_websocket_admits_only_mqtt(o, path == WEBSOCKET_LEAF))
         return "only MQTT clients need a login: give it one too, or set hardening.guard_websocket to false";
     if (o->hardening.match_websocket_tls && options_websocket_tls_is_weaker(o, tls))
         return "of hardening.match_websocket_tls: give the websocket block the same ca_file, verify and pins";
@@ -127,12 +128,12 @@ static void on_open(void *ctx, struct websocket_upgrade *d, const struct websock
     const struct opt_tls *tls = r.path == WEBSOCKET_MQTT   ? o->mqtt.l.tls
                                 : r.path == WEBSOCKET_LEAF ? o->leafnodes.tls
                                                            : NULL;
-    const char *refusal = refusal_of(o, r.path, tls);
+    const char *refusal = why_websocket_port_refuses_peer(o, r.path, tls);
     const enum opt_port_kind kind = r.path == WEBSOCKET_MQTT ? OPT_PORT_MQTT : OPT_PORT_LEAF;
     if ((r.path == WEBSOCKET_MQTT || r.path == WEBSOCKET_LEAF) && (o->private_over_websocket >> kind & 1u)) {
         char address[NET_ADDR_TEXT];
-        websocket_upgrade_peer(d, address);
-        if (exposure_refuses(s->clients, kind, address))
+        websocket_upgrade_format_peer_address(d, address);
+        if (exposure_must_refuse_public_address(s->clients, kind, address))
             return;
     }
     if (r.has_foreign_cookies)
@@ -207,7 +208,7 @@ int websocket_server_listen(struct websocket_server *s, const struct options *o)
         return 0;
     uint16_t port = l->port < 0 ? 0 : (uint16_t)l->port;
     s->listener = net_listener_new(s->clients->loops, &handler, s);
-    net_listener_guard(s->listener, exposure_listener_guard(s->clients, OPT_PORT_WEBSOCKET));
+    net_listener_set_guard(s->listener, exposure_listener_guard(s->clients, OPT_PORT_WEBSOCKET));
     int bound = net_listener_open_host(s->listener, s->clients->env, (const char *)l->host.ptr, port);
     if (bound < 0) {
         log_ftl(s->clients->log, "Unable to listen for websocket connections: listen tcp %.*s:%u: bind: %s",

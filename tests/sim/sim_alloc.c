@@ -122,9 +122,9 @@ WRAP(strndup, (const char *text, size_t len), (text, len), NULL)
 WRAP_MUST(must_malloc, (size_t size), (size))
 WRAP_MUST(must_calloc, (size_t count, size_t size), (count, size))
 WRAP_MUST(must_realloc, (void *p, size_t size), (p, size))
-WRAP_MUST(must_aligned, (size_t alignment, size_t size), (alignment, size))
+WRAP_MUST(must_aligned_alloc, (size_t alignment, size_t size), (alignment, size))
 WRAP_MUST(must_strdup, (const char *text), (text))
-WRAP_MUST(must_text, (const void *bytes, size_t len), (bytes, len))
+WRAP_MUST(must_copy_as_string, (const void *bytes, size_t len), (bytes, len))
 
 void __real_free(void *p);
 void __wrap_free(void *p);

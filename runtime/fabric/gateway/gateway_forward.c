@@ -86,11 +86,12 @@ static bool write_frame(struct gateway *g, struct delivery *d, struct account *a
 static bool send_to(struct gateway *g, struct delivery *d, struct account *a, const struct delivery_frame *to,
                     struct frame_marks marks, struct message *m)
 {
-    const size_t limit = frame_stamp_limit(&g->link, g->peer_is_midge);
+    const size_t limit = frame_max_stamped_message_size(&g->link, g->peer_is_midge);
     if (message_size(m) <= limit)
         return write_frame(g, d, a, to, marks, m);
     struct stamped room;
-    const bool sent = write_frame(g, d, a, to, marks, frame_fit_stamp(&g->link, m, limit, &room));
+    const bool sent =
+        write_frame(g, d, a, to, marks, frame_strip_stamp_if_too_large(&g->link, m, limit, &room));
     stamp_release(&room);
     return sent;
 }
@@ -131,7 +132,7 @@ static size_t send_train(struct delivery *d, struct origin *, struct account *a,
     struct gateway *g = gateway_of(link_of_peer(to));
     size_t count = 0, pending;
     if (!g->headers || has_other_jetstream(g) ||
-        frame_stamp_limit(&g->link, g->peer_is_midge) < TRAIN_BYTES_MAX)
+        frame_max_stamped_message_size(&g->link, g->peer_is_midge) < TRAIN_BYTES_MAX)
         return 0;
     while (count < train.count && train.items[count].reply.len == 0)
         count++;

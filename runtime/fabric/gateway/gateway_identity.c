@@ -177,7 +177,7 @@ void gateways_set_cluster_id(struct gateways *gs, uint64_t id, uint64_t members)
         on_each_loop(gs, own_id_changed);
 }
 
-void gateways_review_identities(struct gateways *gs)
+void gateways_recheck_jetstream_ids(struct gateways *gs)
 {
     if (local_id(gs) == 0)
         on_each_loop(gs, review_outbound);

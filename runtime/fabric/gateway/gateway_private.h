@@ -226,7 +226,7 @@ void gateways_state_to_route(struct gateways *gs, struct route *to, struct touch
 /* [its loop] Records the ID in an outbound connection's INFO. */
 void gateway_check_identity(struct gateway *g, const struct codec_info *info);
 /* [any loop, online] Compares the JetStream IDs of the outbound connections again, after a change. */
-void gateways_review_identities(struct gateways *gs);
+void gateways_recheck_jetstream_ids(struct gateways *gs);
 
 /* ---- gateway_advertise.c ---- */
 
@@ -265,7 +265,7 @@ void gateways_optimistic(void *ctx, struct delivery *d, struct account *a, slice
 
 /* The link_kind callback that publishes a message from the peer. */
 void gateway_on_message(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
-/* The link_kind callback that admits a train. */
+/* Implements link_kind.account_of_train. */
 struct account *gateway_account_of_train(struct link *l, slice account, struct origin *from);
 
 static inline struct gateway *gateway_of(struct link *l)

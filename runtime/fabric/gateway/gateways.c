@@ -105,7 +105,7 @@ bool gateways_register(struct gateway *g)
     pthread_mutex_unlock(&gs->lock);
     gateways_update_optimistic(gs);
     if (g->registered && atomic_load(&g->cluster_id) != 0)
-        gateways_review_identities(gs);
+        gateways_recheck_jetstream_ids(gs);
     return g->registered;
 }
 
@@ -122,7 +122,7 @@ void gateways_unregister(struct gateway *g)
     pthread_mutex_unlock(&gs->lock);
     gateways_update_optimistic(gs);
     if (atomic_load(&g->cluster_id) != 0 && !g->link.conn.loop->stopping)
-        gateways_review_identities(gs);
+        gateways_recheck_jetstream_ids(gs);
 }
 
 /* ---- accounts ---- */
@@ -205,7 +205,7 @@ struct gateways *gateways_new(const struct gateways_options *o, struct fabric *f
     atomic_init(&gs->next_gid, 1);
     pthread_mutex_init(&gs->lock, NULL);
     gs->listener = net_listener_new(o->params.loops, &handler, gs);
-    net_listener_guard(gs->listener, o->params.guard);
+    net_listener_set_guard(gs->listener, o->params.guard);
     o->params.delivery->gateways = gateways_optimistic;
     o->params.delivery->gateways_ctx = gs;
     atomic_store(&o->params.delivery->gateways_open_by, INT64_MAX);

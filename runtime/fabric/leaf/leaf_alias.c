@@ -65,7 +65,8 @@ void leaf_aliases_free(struct leaf_nodes *n)
 }
 
 /* Makes `info` the message's only Nats-Request-Info. Returns false on allocation failure. */
-static bool replace_info(struct message *m, const struct client_info *info, struct codec_out *hdr)
+static bool replace_request_info_header(struct message *m, const struct client_info *info,
+                                        struct codec_out *hdr)
 {
     SCOPED_OUT json = {.grow = array_grow_out}, rest = {.grow = array_grow_out};
     struct codec_json_writer w = codec_json_writer_on(&json);
@@ -95,12 +96,12 @@ bool leaf_rename_requestor(struct leaf *f, struct message *m, struct codec_out *
     const struct leaf_alias *a = *find(n, info.account);
     if (a != NULL)
         info.account = a->theirs;
-    const bool ok = a == NULL || replace_info(m, &info, hdr);
+    const bool ok = a == NULL || replace_request_info_header(m, &info, hdr);
     pthread_mutex_unlock(&n->alias_lock);
     return ok;
 }
 
-bool leaf_may_name_requestor(const struct leaf *f, slice reply, slice hdr)
+bool leaf_is_request_info_trusted(const struct leaf *f, slice reply, slice hdr)
 {
     slice value;
     /* A peer that dials in and calls itself a hub is not trusted as one: this server did not choose it. */
@@ -109,16 +110,17 @@ bool leaf_may_name_requestor(const struct leaf *f, slice reply, slice hdr)
            !codec_headers_get_unchecked(hdr, SLICE_LIT(CLIENT_INFO_HEADER), &value);
 }
 
-bool leaf_bind_requestor(const struct leaf *f, struct frame_message *received, struct codec_out *hdr)
+bool leaf_set_account_in_request_info(const struct leaf *f, struct frame_message *received,
+                                      struct codec_out *hdr)
 {
     struct message *m = &received->message;
     uint8_t room[CLIENT_INFO_ROOM];
     struct client_info info;
-    if (leaf_may_name_requestor(f, m->reply, m->hdr) || !client_info_read(m->hdr, &info, room) ||
+    if (leaf_is_request_info_trusted(f, m->reply, m->hdr) || !client_info_read(m->hdr, &info, room) ||
         slice_eq(info.account, f->principal.account->name))
         return true;
     info.account = f->principal.account->name;
-    const bool ok = replace_info(m, &info, hdr);
+    const bool ok = replace_request_info_header(m, &info, hdr);
     message_sizes(m, &received->sizes);
     return ok;
 }

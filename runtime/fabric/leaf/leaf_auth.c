@@ -88,20 +88,21 @@ static void store_jwt_details(struct leaf *f, const struct leaf_check *c)
     const struct login *login = &c->auth.login;
     if (c->again || login->user == NULL || login->called_out)
         return;
-    f->issuer = must_text(slice_ptr(login->user->issuer), login->user->issuer.len);
+    f->issuer = must_copy_as_string(slice_ptr(login->user->issuer), login->user->issuer.len);
     f->tags = tags_as_json(&login->user->tags);
     if (!login->bearer) /* A bearer JWT is a secret, because it is enough to log in. */
-        f->jwt = must_text(slice_ptr(said->jwt), said->jwt.len);
+        f->jwt = must_copy_as_string(slice_ptr(said->jwt), said->jwt.len);
 }
 
-/* Applies changed permissions. A peer filters messages and interest by the permissions that it received in
- * the handshake, and never sends withheld interest later. So wider permissions need a reconnect, while this
- * side alone enforces narrower ones. But a peer whose forwarding queue can no longer be read must learn that,
- * because it then has to send its MQTT messages directly. */
+/* Applies changed permissions. A peer filters messages and interest by the permissions from the handshake,
+ * and never sends withheld interest later. So wider permissions need a reconnect, while this side alone
+ * enforces narrower ones. The exception is a peer whose forwarding queue can no longer be read: it must learn
+ * that, so that it sends its MQTT messages directly. */
 static void apply_changed_permissions(struct leaf *f, const struct leaf_rules *before)
 {
-    const bool loses_queues = f->mqtt.peer_follows && leaf_rules_bar_mqtt_queues(leaf_rules_of(f)) &&
-                              !leaf_rules_bar_mqtt_queues(before);
+    const bool loses_queues = f->mqtt.peer_follows &&
+                              leaf_rules_deny_mqtt_forwarding_queues(leaf_rules_of(f)) &&
+                              !leaf_rules_deny_mqtt_forwarding_queues(before);
     if (loses_queues || !leaf_rules_cover(before, leaf_rules_of(f))) {
         link_log(&f->link, LOG_INF,
                  "Closing the connection so that the leaf node learns its new permissions");
@@ -423,15 +424,15 @@ static bool check_websocket_pin(struct leaf *f)
     return false;
 }
 
-/* Closes an accepted connection, and returns false, if a reload has removed the authority of its certificate.
- */
-static bool check_authority(struct leaf *f)
+/* Closes an accepted connection and returns false if a reload has removed the CA of its certificate. */
+static bool close_unless_ca_is_trusted(struct leaf *f)
 {
     struct leaf_nodes *n = leaf_nodes_of(f);
     if (f->link.websocket)
-        return link_stays_trusted(&f->link, client_settings(n->options.client_host)->upgrade->tls);
+        return link_close_unless_ca_is_trusted(&f->link,
+                                               client_settings(n->options.client_host)->upgrade->tls);
     struct leaf_inbound_state *now = leaf_inbound_state_use(n);
-    bool stays = link_stays_trusted(&f->link, now->inbound.tls);
+    bool stays = link_close_unless_ca_is_trusted(&f->link, now->inbound.tls);
     leaf_inbound_state_drop(now);
     return stays;
 }
@@ -452,7 +453,7 @@ static void end_delay(void *ctx)
 void leaf_authenticate(struct leaf *f, struct leaf_check *c)
 {
     const struct codec_leaf_connect *said = &c->connect;
-    if (!check_websocket_pin(f) || !check_authority(f)) {
+    if (!check_websocket_pin(f) || !close_unless_ca_is_trusted(f)) {
         free(c);
         return;
     }
@@ -512,7 +513,7 @@ void leaf_reauthenticate(struct leaf *f)
         review_dialled(f, t);
         return;
     }
-    if (!check_websocket_pin(f) || !check_authority(f))
+    if (!check_websocket_pin(f) || !close_unless_ca_is_trusted(f))
         return;
     /* `c` is NULL while a check is running. */
     enum principal_review r = c == NULL ? PRINCIPAL_CURRENT : review(f, c, t);

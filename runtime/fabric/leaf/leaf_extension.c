@@ -1,4 +1,4 @@
-/* Tells the hub whose JetStream a server extends from its other hubs, for MQTT's forwarding queues.
+/* Finds out which of a server's hubs is the one whose JetStream it extends, for MQTT's forwarding queues.
  *
  * A connection to that hub is an *extension*: both ends have the same $MQTT_msgs, whose leader may run on
  * either side. So it carries the markers (mqtt/delivery/forward.h) and the bridges (mqtt/delivery/bridge.h).
@@ -8,15 +8,15 @@
 
 #include <stdio.h>
 
-bool leaf_may_extend(const struct leaf_nodes *n)
+bool leaf_may_extend_hub_jetstream(const struct leaf_nodes *n)
 {
     const struct leaf_options *o = &n->options;
     return o->may_extend_hub && !n->has_met_other_domain &&
            (o->is_apart == NULL || !o->is_apart(o->joins_ctx));
 }
 
-/* Returns whether the remote has the first URL of the system account's remote. */
-static bool has_system_address(const struct leaf *f)
+/* Returns whether this connection's remote lists the first URL of a remote of the system account. */
+static bool shares_url_with_system_account_remote(const struct leaf *f)
 {
     const struct account *system = accounts_system(accounts_now(f->link.params->accounts));
     const struct leaf_remote *own = leaf_remote_of(f);
@@ -29,37 +29,38 @@ static bool has_system_address(const struct leaf *f)
     return same;
 }
 
-static bool leads_to_system_hub(const struct leaf *f)
+static bool leads_to_hub_of_system_account(const struct leaf *f)
 {
-    return has_system_address(f) ||
+    return shares_url_with_system_account_remote(f) ||
            (f->cluster[0] != '\0' && strcmp(f->cluster, leaf_nodes_of(f)->system_cluster) == 0) ||
            leaf_has_system_link(f, delivery_on(f->link.params->delivery, f->link.conn.loop));
 }
 
 /* Returns whether this server extends the peer's JetStream. Equal, non-empty domains prove that. */
-static bool is_extension(const struct leaf *f)
+static bool extends_jetstream_of_peer(const struct leaf *f)
 {
     const struct leaf_nodes *n = leaf_nodes_of(f);
-    return f->link.peer.spoke && f->hub_has_own_domain && leaf_may_extend(n) &&
-           (n->options.info.domain.len > 0 || leads_to_system_hub(f));
+    return f->link.peer.spoke && f->hub_has_own_domain && leaf_may_extend_hub_jetstream(n) &&
+           (n->options.info.domain.len > 0 || leads_to_hub_of_system_account(f));
 }
 
-void leaf_extension_decide(struct leaf *f, slice domain)
+void leaf_extension_decide_at_handshake(struct leaf *f, slice domain)
 {
     f->hub_has_own_domain = slice_eq(domain, leaf_nodes_of(f)->options.info.domain);
-    f->is_extension = is_extension(f);
+    f->is_extension = extends_jetstream_of_peer(f);
 }
 
-/* Closes the connections for which `is_extension` has proved wrong, so that they are dialled again. A hub
- * that has vanished from the system account may come back, so its connection stays. So does one to a Go
- * server, which has no forwarding queues. */
-static void redial_wrong_extensions(const struct leaf_nodes *n)
+/* Closes the connections for which `extends_jetstream_of_peer` has proved wrong, so that they are dialled
+ * again. A hub that has vanished from the system account may come back, so its connection stays. So does one
+ * to a Go server, which has no forwarding queues. */
+static void redial_hubs_with_wrong_extension_flag(const struct leaf_nodes *n)
 {
     for (const struct leaf_dial *d = n->dials; d != NULL; d = d->next) {
         struct leaf *f = d->leaf;
         if (f == NULL || f->principal.account == NULL || atomic_load(&f->principal.account->system))
             continue;
-        if (f->is_extension ? f->peer_is_midge && !leaf_may_extend(n) : is_extension(f))
+        if (f->is_extension ? f->peer_is_midge && !leaf_may_extend_hub_jetstream(n)
+                            : extends_jetstream_of_peer(f))
             link_close(&f->link, "Client Closed");
     }
 }
@@ -70,12 +71,12 @@ void leaf_extension_on_system_login(struct leaf *f, slice domain)
     if (!slice_eq(domain, n->options.info.domain))
         n->has_met_other_domain = true;
     snprintf(n->system_cluster, sizeof n->system_cluster, "%s", f->cluster);
-    redial_wrong_extensions(n);
+    redial_hubs_with_wrong_extension_flag(n);
 }
 
-void leaf_extension_note_interest(const struct leaf *f, slice subject)
+void leaf_extension_on_peer_subscription(const struct leaf *f, slice subject)
 {
     if (f->link.dial != NULL && slice_starts(subject, SLICE_LIT("$SYS.REQ.SERVER.")) &&
         atomic_load(&f->principal.account->system))
-        redial_wrong_extensions(leaf_nodes_of(f));
+        redial_hubs_with_wrong_extension_flag(leaf_nodes_of(f));
 }

@@ -27,7 +27,7 @@ static bool has_single_inbox_subscription(const struct leaf *f, struct sub *cons
 {
     bool found = false;
     for (uint32_t i = 0; !found && i < count; i++)
-        found = leaf_of_sub(subs[i]) == f && permissions_is_one_inbox(sub_subject(subs[i]));
+        found = leaf_of_sub(subs[i]) == f && permissions_is_single_inbox_pattern(sub_subject(subs[i]));
     return found;
 }
 
@@ -39,7 +39,7 @@ static bool is_too_wide_for_inbox(struct delivery *d, struct leaf *f, struct acc
         !slice_starts(reply_prefix_strip(subject), SLICE_LIT("_INBOX")) ||
         (leaf_hardening(f)->ignore_reads && !permissions_have_grants(leaf_rules_user(leaf_rules_of(f)))))
         return false;
-    const struct sublist_result *r = delivery_match_inside(d, a, subject);
+    const struct sublist_result *r = delivery_match_nested(d, a, subject);
     bool found = has_single_inbox_subscription(f, r->plain, r->plain_count);
     for (uint32_t i = 0; !found && i < r->group_count; i++)
         found = has_single_inbox_subscription(f, r->groups[i].members, r->groups[i].count);
@@ -91,8 +91,8 @@ bool leaf_send_frame(struct delivery *d, struct origin *from, struct account *a,
     return sent;
 }
 
-static bool send_checked(struct delivery *d, struct origin *from, struct account *a,
-                         const struct delivery_frame *to, struct message *m)
+static bool authorize_and_send(struct delivery *d, struct origin *from, struct account *a,
+                               const struct delivery_frame *to, struct message *m)
 {
     if (mqtt_owns_subject(m->subject))
         return mqtt_hooks.leaf.send(d, from, a, to, m);
@@ -110,9 +110,10 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     const struct leaf *f = leaf_of(link_of_peer(to->peer));
     const int32_t limit = f->link.header_allowance > 0 ? 0 : leaf_peer_max_payload(f);
     if (limit <= 0 || message_size(m) <= (size_t)limit)
-        return send_checked(d, from, a, to, m);
+        return authorize_and_send(d, from, a, to, m);
     struct stamped room;
-    const bool sent = send_checked(d, from, a, to, frame_fit_stamp(&f->link, m, (size_t)limit, &room));
+    const bool sent =
+        authorize_and_send(d, from, a, to, frame_strip_stamp_if_too_large(&f->link, m, (size_t)limit, &room));
     stamp_release(&room);
     return sent;
 }
@@ -150,7 +151,7 @@ const struct delivery_ops leaf_delivery_ops = {.send = send_message,
                                                .note = link_note_to_peer,
                                                .send_train = send_train,
                                                .accepts = accepts,
-                                               .has_imported = leaf_has_imported,
+                                               .has_imported = leaf_peer_has_applied_import,
                                                .shares_jetstream = leaf_shares_jetstream};
 
 /* ---- from the peer ---- */
@@ -221,7 +222,7 @@ static bool has_targets(const struct leaf *f, slice subject, slice reply, slice 
     return permissions_have_grants(p->perms) || (hdr.len > 0 && targets_are_in_headers(hdr)) ||
            (reply.len > 0 && targets_ack_is_pull(data)) ||
            (reply.len > 0 && !targets_reply_is_cached(d, p, share, subject, reply) &&
-            !targets_is_servers_inbox(reply)) ||
+            !targets_is_server_reply_subject(reply)) ||
            targets_may_be_api_request(d, p, share, subject);
 }
 
@@ -296,27 +297,28 @@ static void publish(struct leaf *f, struct delivery *d, struct origin *from, sli
     }
     struct message marked = *m;
     struct unchecked_letter room;
-    if (targets_mark_letter_unverified(&marked, &room)) /* The letter then gets no ack, and is sent again. */
+    if (targets_mark_dead_letter_unverified(&marked,
+                                            &room)) /* On failure the sender gets no ack, and resends. */
         publish_screened(f, d, from, sent, &marked);
     free(room.hdr.ptr);
 }
 
-bool leaf_has_referred_targets(const struct origin *from)
+bool leaf_frame_has_targets_to_check(const struct origin *from)
 {
     const size_t at = frame_via(from).len > 0;
     return at < from->group_count && slice_starts(from->groups[at], SLICE_LIT(PEERS_REFERRED));
 }
 
 /* Publishes the request, unless a stream would store a target that the peer has referred to this server. */
-static void publish_referred(struct leaf *f, struct delivery *d, struct origin *from, slice sent,
-                             struct message *m)
+static void check_delegated_targets_and_publish(struct leaf *f, struct delivery *d, struct origin *from,
+                                                slice sent, struct message *m)
 {
     struct targets_referral referral = {.count = 0};
     if (d->referral != NULL)
         referral.reading = d->referral->reading;
     struct targets_check check = {
         .delivery = d, .principal = &f->principal, .leaf_subject = sent, .referral = &referral};
-    if (!targets_allow_referred(&check, from, m)) {
+    if (!targets_allow_delegated_by_peer(&check, from, m)) {
         link_log(&f->link, LOG_ERR, "Publish Violation: a request was dropped - User \"%s\" (%s)", f->user,
                  check.refusal);
         return;
@@ -361,7 +363,7 @@ bool leaf_admits_to_train(struct link *l, const struct codec_fabric_msg *m, bool
     const struct share *share = account_share(p->account);
     return !stamp_is_on(share) && leaf_size_fits(leaf_of(l), m->size, m->hdr_size) &&
            !is_dead_letter_from_hub(l, slice_first(m->payload, m->hdr_size)) &&
-           leaf_may_name_requestor(leaf_of(l), m->reply, slice_first(m->payload, m->hdr_size)) &&
+           leaf_is_request_info_trusted(leaf_of(l), m->reply, slice_first(m->payload, m->hdr_size)) &&
            !leads_to_api(leaf_of(l), m->reply) &&
            !has_targets(leaf_of(l), m->subject, m->reply, slice_first(m->payload, m->hdr_size),
                         slice_from(m->payload, m->hdr_size)) &&
@@ -372,7 +374,8 @@ bool leaf_admits_to_train(struct link *l, const struct codec_fabric_msg *m, bool
 
 void leaf_publish(struct leaf *f, struct delivery *d, struct origin *from, slice sent, struct message *m)
 {
-    (leaf_has_referred_targets(from) ? publish_referred : publish)(f, d, from, sent, m);
+    (leaf_frame_has_targets_to_check(from) ? check_delegated_targets_and_publish : publish)(f, d, from, sent,
+                                                                                            m);
 }
 
 static void publish_admitted(struct leaf *f, struct delivery *d, struct origin *from, slice sent,
@@ -409,7 +412,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     if (f->at == NULL)
         return;
     frame_read(&m, &from, in, payload, body);
-    m.message.number = l->peer.spoke ? peers_take_number(&from) : 0;
+    m.message.number = l->peer.spoke ? peers_take_message_number_from_groups(&from) : 0;
     const bool is_admitted = mqtt_owns_subject(m.message.subject)
                                  ? mqtt_hooks.leaf.admit(f, d, &from, &m.message, &room)
                                  : leaf_message_fits(f, &m.message) && leaf_may_send(f, &m.message);
@@ -420,10 +423,10 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     leaf_note_received(f, &m.message);
     slice via = frame_via(&from);
     from.requeued = (via.len > 0 && l->peer.spoke && is_from_own_cluster(f, via)) ||
-                    leaf_repeats_stream_import(f, &from, m.message.subject);
+                    leaf_message_duplicates_stream_import(f, &from, m.message.subject);
     frame_count_in(d, f->principal.account, ACCOUNT_LEAFS, &m.message);
     struct codec_out bound = {.grow = array_grow_out};
-    if (!leaf_bind_requestor(f, &m, &bound)) {
+    if (!leaf_set_account_in_request_info(f, &m, &bound)) {
         free(bound.ptr);
         frame_read_free(&m, &from);
         link_refuse(l, "Protocol Violation", "out of memory");
@@ -432,7 +435,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     if (traced_begin(&t, l, d, f->principal.account, &m.message)) {
         slice before = m.message.subject;
         delivery_map(d, f->principal.account, &m.message);
-        const bool lacks_copy = mqtt_tracks_message(&from, &m.message) &&
+        const bool lacks_copy = mqtt_message_needs_hooks(&from, &m.message) &&
                                 mqtt_hooks.leaf.note_mapping(f, d, &from, before, &m.message);
         from.choice = leaf_choice_of(f, &from, before);
         from.mapped = !(l->peer.spoke && leaf_names_real_group(&from)) && !from.requeued &&

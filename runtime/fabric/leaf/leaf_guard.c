@@ -60,7 +60,7 @@ void leaf_note_received(struct leaf *f, const struct message *m)
     slice reply = reply_prefix_strip(m->reply);
     int64_t now = f->link.conn.loop->now;
     if (!is_import_reply(reply) || rules_allow_to_peer(f, reply) ||
-        !leaf_rules_may_open_get(leaf_rules_of(f), reply))
+        !leaf_rules_may_allow_reply_to_peer(leaf_rules_of(f), reply))
         return;
     outbox_lock(&f->link.conn.out);
     leaf_open_replies_add(&f->may_get, reply, now);
@@ -69,8 +69,8 @@ void leaf_note_received(struct leaf *f, const struct message *m)
 
 /* ---- MQTT's sessions ---- */
 
-/* Returns whether the peer itself has a link in the system account, to any server of this cluster. Its
- * interest in the requests to its own ID shows that. */
+/* Returns whether the peer itself has a leaf connection in the system account to any server of this cluster.
+ * The sign is a subscription to the system requests for the peer's server ID. */
 bool leaf_has_system_link(const struct leaf *f, struct delivery *d)
 {
     struct account *system = accounts_system(accounts_now(f->link.params->accounts));
@@ -80,9 +80,9 @@ bool leaf_has_system_link(const struct leaf *f, struct delivery *d)
         return false;
     snprintf(text, sizeof text, "$SYS.REQ.SERVER.%s.VARZ", f->server_id);
     const slice subject = slice_str(text), own_prefix = slice_first(subject, subject.len - strlen("VARZ"));
-    const struct sublist_result *r = delivery_match_inside(d, system, subject);
+    const struct sublist_result *r = delivery_match_nested(d, system, subject);
     for (uint32_t i = 0; !found && i < r->plain_count; i++)
-        found = leaf_is_origin_of_sub(r->plain[i]) && slice_starts(sub_subject(r->plain[i]), own_prefix);
+        found = leaf_is_sub_from_leaf_node(r->plain[i]) && slice_starts(sub_subject(r->plain[i]), own_prefix);
     return found;
 }
 
@@ -107,7 +107,7 @@ static bool hides_mqtt_state(const struct leaf *f, struct delivery *d, slice sub
            !extends_jetstream(f, d);
 }
 
-static struct delivery *own_delivery(const struct leaf *f)
+static struct delivery *delivery_of_connection_loop(const struct leaf *f)
 {
     return delivery_on(f->link.params->delivery, f->link.conn.loop);
 }
@@ -163,7 +163,7 @@ bool leaf_may_get(struct leaf *f, slice subject, slice queue, slice topic, int64
 {
     subject = reply_prefix_strip(subject);
     return leaf_rules_to_peer(leaf_rules_of(f), subject, queue, topic) ||
-           (is_import_reply(subject) && leaf_rules_may_open_get(leaf_rules_of(f), subject) &&
+           (is_import_reply(subject) && leaf_rules_may_allow_reply_to_peer(leaf_rules_of(f), subject) &&
             is_open(f, &f->may_get, subject, now));
 }
 
@@ -188,7 +188,7 @@ bool leaf_withholds_mqtt_state(const struct leaf *f, struct delivery *d, slice s
 
 bool leaf_denies_mqtt_queues(const struct leaf *f, struct delivery *d)
 {
-    return leaf_rules_bar_mqtt_queues(leaf_rules_of(f)) && !extends_jetstream(f, d);
+    return leaf_rules_deny_mqtt_forwarding_queues(leaf_rules_of(f)) && !extends_jetstream(f, d);
 }
 
 /* ---- from the peer ---- */
@@ -197,21 +197,21 @@ bool leaf_peer_may_publish(struct link *l, slice subject)
 {
     subject = reply_prefix_strip(subject);
     return rules_allow_from_peer(leaf_of(l), subject) &&
-           !hides_mqtt_state(leaf_of(l), own_delivery(leaf_of(l)), subject, SLICE_EMPTY, true);
+           !hides_mqtt_state(leaf_of(l), delivery_of_connection_loop(leaf_of(l)), subject, SLICE_EMPTY, true);
 }
 
 /* A delivery lets the peer settle that message. It does not let it pull the next one. */
-static bool is_open_reply(struct leaf *f, slice subject, slice payload)
+static bool is_allowed_reply_from_peer(struct leaf *f, slice subject, slice payload)
 {
     return (is_import_reply(subject) || (is_ack(subject) && !slice_starts(payload, SLICE_LIT("+NXT")))) &&
-           leaf_rules_may_open_send(leaf_rules_of(f), subject) &&
+           leaf_rules_may_allow_reply_from_peer(leaf_rules_of(f), subject) &&
            is_open(f, &f->may_send, subject, f->link.conn.loop->now);
 }
 
 /* Accounts for a message of the peer that is dropped without an error. Returns false. */
 static bool drop(struct leaf *f, enum reason reason, slice subject, slice topic)
 {
-    withhold(f, own_delivery(f), f->principal.account, reason, subject, SLICE_EMPTY, topic);
+    withhold(f, delivery_of_connection_loop(f), f->principal.account, reason, subject, SLICE_EMPTY, topic);
     return false;
 }
 
@@ -224,9 +224,9 @@ bool leaf_may_send(struct leaf *f, const struct message *m)
     if (prefixed && slice_starts(subject, SLICE_LIT("$JS.API.")))
         return false;
     enum leaf_verdict v = leaf_rules_from_peer(leaf_rules_of(f), subject, topic);
-    if (v == LEAF_ALLOW && hides_mqtt_state(f, own_delivery(f), subject, topic, true))
+    if (v == LEAF_ALLOW && hides_mqtt_state(f, delivery_of_connection_loop(f), subject, topic, true))
         return drop(f, MQTT_SESSION, subject, topic);
-    if (v == LEAF_ALLOW || is_open_reply(f, subject, m->data))
+    if (v == LEAF_ALLOW || is_allowed_reply_from_peer(f, subject, m->data))
         return true;
     if (v == LEAF_NO_GRANT)
         return drop(f, NO_GRANT, subject, topic);

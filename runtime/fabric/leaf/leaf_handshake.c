@@ -426,7 +426,7 @@ static void on_first_hub_info(struct leaf *f, const struct codec_info *info)
         return;
     store_peer_names(f, info->cluster, info->server_name);
     store_server_id(f, info->server_id);
-    leaf_extension_decide(f, info->domain);
+    leaf_extension_decide_at_handshake(f, info->domain);
     f->headers = info->headers && leaf_nodes_of(f)->options.info.headers;
     f->peer_max_payload = info->max_payload;
     f->peer_is_midge = slice_starts(info->go, SLICE_LIT("midge"));

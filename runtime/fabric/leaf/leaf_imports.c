@@ -39,7 +39,7 @@ static bool leads_to_same_hub(const struct leaf *f, const struct leaf *other)
            (f->cluster[0] != '\0' ? strcmp(f->cluster, other->cluster) : strcmp(f->name, other->name)) == 0;
 }
 
-static bool permissions_let_cross(const struct leaf *f, slice subject, bool to_peer)
+static bool permissions_allow_subject_on_link(const struct leaf *f, slice subject, bool to_peer)
 {
     return to_peer ? leaf_rules_to_peer(leaf_rules_of(f), subject, SLICE_EMPTY, SLICE_EMPTY)
                    : leaf_rules_from_peer(leaf_rules_of(f), subject, SLICE_EMPTY) == LEAF_ALLOW;
@@ -60,7 +60,7 @@ static slice mark_of(const struct leaf *f, const struct account *exporter, slice
         return SLICE_EMPTY;
     pthread_mutex_lock(&a->lock);
     const struct leaf *o = a->leafs;
-    while (o != NULL && !(leads_to_same_hub(f, o) && permissions_let_cross(o, subject, to_peer)))
+    while (o != NULL && !(leads_to_same_hub(f, o) && permissions_allow_subject_on_link(o, subject, to_peer)))
         o = o->next;
     slice mark = o == NULL ? SLICE_EMPTY : write_mark(slice_str(o->remote_account), subject, text);
     pthread_mutex_unlock(&a->lock);
@@ -122,7 +122,7 @@ static bool has_import_marks(const struct origin *from)
     return from->group_count > 0 && slice_starts(from->groups[from->group_count - 1], SLICE_LIT(MARK_PREFIX));
 }
 
-bool leaf_has_imported(const struct origin *from, const struct account *exporter, slice subject)
+bool leaf_peer_has_applied_import(const struct origin *from, const struct account *exporter, slice subject)
 {
     char text[LEAF_IMPORT_MARK];
     if (!has_import_marks(from))
@@ -136,7 +136,7 @@ bool leaf_has_imported(const struct origin *from, const struct account *exporter
     return false;
 }
 
-bool leaf_repeats_stream_import(const struct leaf *f, const struct origin *from, slice subject)
+bool leaf_message_duplicates_stream_import(const struct leaf *f, const struct origin *from, slice subject)
 {
     const struct share *share = has_import_marks(from) ? account_share(f->principal.account) : NULL;
     SCOPED_OUT text = {.grow = array_grow_out};
@@ -146,7 +146,7 @@ bool leaf_repeats_stream_import(const struct leaf *f, const struct origin *from,
         text.len = 0;
         repeats = codec_subject_matches(im->local, subject) &&
                   import_stream_exporter_subject(im, subject, &text) > 0 &&
-                  leaf_has_imported(from, im->exporter, codec_out_slice(&text));
+                  leaf_peer_has_applied_import(from, im->exporter, codec_out_slice(&text));
     }
     return repeats;
 }

@@ -223,7 +223,7 @@ static enum remote_sub_kind kind_of(const struct sub *sub)
     return cluster_of(sub).len > 0 ? REMOTE_SUB_REMOTE : REMOTE_SUB_SERVER;
 }
 
-bool leaf_is_origin_of_sub(const struct sub *sub)
+bool leaf_is_sub_from_leaf_node(const struct sub *sub)
 {
     const enum delivery_kind by = delivery_kind(sub);
     return (by == DELIVERY_LEAF || by == DELIVERY_ROUTE) && kind_of(sub) >= REMOTE_SUB_REMOTE;
@@ -282,8 +282,8 @@ struct tally {
 /* With fewer remote subscriptions than this, they are walked for each connection instead. */
 enum { TALLY_FROM = 8 };
 
-/* Sums up the subject's remote subscriptions. Returns false if there are few. The caller frees `by_owner` in
- * any case. */
+/* Adds up the subject's remote subscriptions by owner. Returns false if there are fewer than TALLY_FROM. The
+ * caller frees `by_owner` in any case. */
 static bool make_tally(const struct leaf_account *a, slice subject, slice queue, struct tally *t)
 {
     uint64_t hash = hash_of(a, subject, queue), before;
@@ -766,7 +766,7 @@ void leaf_on_interest(struct link *l, const struct codec_fabric_interest *in, bo
     if (!ok || (is_mqtt && in->queue.len == 0 && !mqtt_hooks.leaf.note_interest(f, in->subject, gained)))
         link_no_memory_here(l);
     else if (gained)
-        leaf_extension_note_interest(f, in->subject);
+        leaf_extension_on_peer_subscription(f, in->subject);
 }
 
 void leaf_prefetch_interest(struct link *l, const struct codec_fabric_interest *in)

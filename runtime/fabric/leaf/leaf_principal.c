@@ -22,7 +22,7 @@ bool leaf_take_login(struct leaf *f, struct auth *a)
     a->permissions = NULL;
     free(f->stamp);
     f->stamp = stamp_value_new(auth_verified_name(a, accounts_now(l->params->accounts)), "(leaf node)");
-    char *name = must_text(slice_ptr(a->user), a->user.len);
+    char *name = must_copy_as_string(slice_ptr(a->user), a->user.len);
     free((void *)(uintptr_t)f->rate_user.name.ptr);
     f->rate_user = (struct principal_user){slice_str(name), a->rate};
     principal_begin_login(&f->principal, &l->conn, l->params->env, &a->login, leaf_expired, f);

@@ -46,7 +46,7 @@
 
 /* MQTT's state in a leaf connection. Only the hooks of mqtt/hooks.h change it. */
 struct mqtt_leaf {
-    /* The connection as an MQTT bridge (mqtt/leaf/bridge.c). Any loop may read the names after NONE. */
+    /* The connection's MQTT bridge (mqtt/leaf/bridge.c). Any loop may read the names once `state` is set. */
     struct leaf_bridge {
         struct delivery_service service;
         struct sub *subs[2]; /* While it is offered: its announcement, and its `_out` subjects. */
@@ -398,13 +398,13 @@ void leaf_note_received(struct leaf *f, const struct message *m);
 /* ---- leaf_extension.c ---- */
 
 /* [any] Returns whether this server extends the JetStream of a hub, or may yet learn that it does. */
-bool leaf_may_extend(const struct leaf_nodes *n);
+bool leaf_may_extend_hub_jetstream(const struct leaf_nodes *n);
 /* [first loop] Sets `is_extension` at the first INFO of the dialled server, which has this domain. */
-void leaf_extension_decide(struct leaf *f, slice domain);
+void leaf_extension_decide_at_handshake(struct leaf *f, slice domain);
 /* These close the dialled connections for which `is_extension` has proved wrong. Call the first when the
  * system account has logged in at its hub, and the second for each new subscription of a peer. */
 void leaf_extension_on_system_login(struct leaf *f, slice domain);
-void leaf_extension_note_interest(const struct leaf *f, slice subject);
+void leaf_extension_on_peer_subscription(const struct leaf *f, slice subject);
 
 /* ---- leaf_interest.c ---- */
 
@@ -444,10 +444,10 @@ struct leaf_import_marks {
 void leaf_mark_imports(struct delivery *d, const struct leaf *f, slice subject, struct delivery_frame *to,
                        struct leaf_import_marks *room);
 /* Implements delivery_ops.has_imported. */
-bool leaf_has_imported(const struct origin *from, const struct account *exporter, slice subject);
+bool leaf_peer_has_applied_import(const struct origin *from, const struct account *exporter, slice subject);
 /* Returns whether the plain subscribers get the peer's message through one of this server's stream imports.
  */
-bool leaf_repeats_stream_import(const struct leaf *f, const struct origin *from, slice subject);
+bool leaf_message_duplicates_stream_import(const struct leaf *f, const struct origin *from, slice subject);
 
 /* ---- leaf_forward.c ---- */
 
@@ -468,7 +468,7 @@ bool leaf_send_frame(struct delivery *d, struct origin *from, struct account *a,
 /* Returns whether the peer's message is within this side's max_payload. */
 bool leaf_message_fits(const struct leaf *f, struct message *m);
 /* Returns whether the peer's frame has subjects for this server to check (delivery/targets.h). */
-bool leaf_has_referred_targets(const struct origin *from);
+bool leaf_frame_has_targets_to_check(const struct origin *from);
 /* Publishes the peer's authorized message. `sent` is its subject before the mappings. */
 void leaf_publish(struct leaf *f, struct delivery *d, struct origin *from, slice sent, struct message *m);
 
@@ -480,13 +480,14 @@ void leaf_learn_alias(struct leaf *f);
 /* Rewrites the account in the message's Nats-Request-Info to the hub's name for it. The new headers are in
  * `hdr`, which the caller frees. Returns false on allocation failure. */
 bool leaf_rename_requestor(struct leaf *f, struct message *m, struct codec_out *hdr);
-/* Returns whether the peer's message needs no leaf_bind_requestor. Only a hub, or a leaf node in the system
- * account, may speak for other accounts. */
-bool leaf_may_name_requestor(const struct leaf *f, slice reply, slice hdr);
+/* Returns whether the message's Nats-Request-Info, if any, may stay as it is. Only this server's hub, or a
+ * leaf node in the system account, may name other accounts there. */
+bool leaf_is_request_info_trusted(const struct leaf *f, slice reply, slice hdr);
 /* Sets the account in a received request's Nats-Request-Info to the connection's own. It returns as
  * leaf_rename_requestor does. */
 struct frame_message;
-bool leaf_bind_requestor(const struct leaf *f, struct frame_message *received, struct codec_out *hdr);
+bool leaf_set_account_in_request_info(const struct leaf *f, struct frame_message *received,
+                                      struct codec_out *hdr);
 void leaf_aliases_free(struct leaf_nodes *n);
 
 /* ---- leaf_view.c ---- */
@@ -517,7 +518,7 @@ static inline struct leaf *leaf_of_sub(const struct sub *s)
     return delivery_kind(s) == DELIVERY_LEAF && p->behind == NULL ? leaf_of(link_of_peer(p)) : NULL;
 }
 /* Returns whether the subscription has come over a leaf connection of any server in this cluster. */
-bool leaf_is_origin_of_sub(const struct sub *s);
+bool leaf_is_sub_from_leaf_node(const struct sub *s);
 static inline struct leaf_nodes *leaf_nodes_of(const struct leaf *f)
 {
     return f->link.owner;

@@ -247,18 +247,19 @@ static void reload_remote(struct leaf_dial *d, const struct leaf_remote *r)
     if (d->leaf != NULL && d->leaf->secured && r->tls != NULL &&
         !net_tls_is_pinned(r->tls, d->leaf->link.conn.tls))
         link_close(&d->leaf->link, "TLS Handshake Failure");
-    else if (d->leaf != NULL && (!d->leaf->secured || link_stays_trusted(&d->leaf->link, r->tls)))
+    else if (d->leaf != NULL &&
+             (!d->leaf->secured || link_close_unless_ca_is_trusted(&d->leaf->link, r->tls)))
         link_update_compression(&d->leaf->link, &r->effective_compression);
 }
 
 /* The order of an account's remotes decides how MQTT names a hub without a domain (mqtt/leaf/domains.c). */
-static void note_remote_order(struct leaf_dial *d, const struct leaf_remote *remotes, size_t at)
+static void update_is_further_hub(struct leaf_dial *d, const struct leaf_remote *remotes, size_t at)
 {
     bool is_further = false;
     for (size_t i = 0; i < at && !remotes[at].hub; i++)
         is_further |= !remotes[i].hub && slice_eq(remotes[i].account, remotes[at].account);
     if (is_further && !d->is_further_hub && d->leaf != NULL && d->leaf->mqtt.peer_follows)
-        link_close(&d->leaf->link, "Client Closed"); /* The new first hub may take its queue's name. */
+        link_close(&d->leaf->link, "Client Closed"); /* The new first hub may take over this hub's queue. */
     d->is_further_hub = is_further;
 }
 
@@ -277,7 +278,7 @@ void leaf_nodes_set(struct leaf_nodes *n, const struct leaf_remote *remotes, siz
         else if (!n->stopped && !r->disabled && r->url_count > 0)
             add_hub(n, r);
         if ((d = dial_of(n, r)) != NULL && !r->disabled)
-            note_remote_order(d, remotes, i);
+            update_is_further_hub(d, remotes, i);
         net_tls_context_drop(r->tls);
         net_tls_context_drop(r->proxy_tls);
     }

@@ -321,12 +321,12 @@ const char *leaf_rules_why(const struct leaf_rules *r, bool from_peer, slice sub
     return permissions_rule(r->user, from_peer, subject, queue, text);
 }
 
-bool leaf_rules_may_open_send(const struct leaf_rules *r, slice subject)
+bool leaf_rules_may_allow_reply_from_peer(const struct leaf_rules *r, slice subject)
 {
     return !permissions_forbids(r->user, subject) && !permissions_forbids(r->quiet, subject);
 }
 
-bool leaf_rules_may_open_get(const struct leaf_rules *r, slice subject)
+bool leaf_rules_may_allow_reply_to_peer(const struct leaf_rules *r, slice subject)
 {
     return permissions_receive(r->user, subject, SLICE_EMPTY) &&
            permissions_deliver(r->quiet, subject, SLICE_EMPTY);
@@ -343,7 +343,7 @@ bool leaf_rules_hides_mqtt_state(const struct leaf_rules *r, slice subject, bool
     return !allows_mqtt_api(&r->rights.publish) && !allows_mqtt_api(&r->rights.subscribe);
 }
 
-bool leaf_rules_bar_mqtt_queues(const struct leaf_rules *r)
+bool leaf_rules_deny_mqtt_forwarding_queues(const struct leaf_rules *r)
 {
     return r->hub_bars_mqtt_queues || leaf_rules_hides_mqtt_state(r, SLICE_LIT(MQTT_HELLO), true) ||
            leaf_rules_hides_mqtt_state(r, SLICE_LIT(MQTT_HELLO), false);

@@ -67,18 +67,19 @@ bool leaf_rules_to_peer(const struct leaf_rules *r, slice subject, slice queue, 
 bool leaf_rules_withhold_delivery(const struct leaf_rules *r, const struct message *m);
 /* Returns whether a request or delivery of this side can let the peer send on this subject: no entry denies
  * it. */
-bool leaf_rules_may_open_send(const struct leaf_rules *r, slice subject);
+bool leaf_rules_may_allow_reply_from_peer(const struct leaf_rules *r, slice subject);
 /* Returns whether the peer may receive replies on this subject after it has sent a request. The peer chooses
  * the reply subject, so the request overrides only an allow list that the peer has set itself, as this
  * server's hub. */
-bool leaf_rules_may_open_get(const struct leaf_rules *r, slice subject);
+bool leaf_rules_may_allow_reply_to_peer(const struct leaf_rules *r, slice subject);
 /* MQTT's consumers deliver on subjects with this prefix. */
 #define LEAF_MQTT_DELIVERY "$MQTT.sub."
 /* MQTT's own subjects pass an allow list only for a peer that shares the sessions' streams. Returns whether
  * `subject` is one of them, and the user's lists allow neither it nor the API of those streams. */
 bool leaf_rules_hides_mqtt_state(const struct leaf_rules *r, slice subject, bool from_peer);
-/* Returns whether the hub drops the requests or replies of MQTT's forwarding queues. Both ends can tell. */
-bool leaf_rules_bar_mqtt_queues(const struct leaf_rules *r);
+/* Returns whether the hub drops the requests or replies of MQTT's forwarding queues. It works on both ends.
+ */
+bool leaf_rules_deny_mqtt_forwarding_queues(const struct leaf_rules *r);
 /* Describes the rule that has refused a message, as permissions_rule does. */
 const char *leaf_rules_why(const struct leaf_rules *r, bool from_peer, slice subject, slice queue,
                            slice topic, char text[PERMISSIONS_RULE_TEXT]);

@@ -30,7 +30,7 @@ static char *join(struct frame_marks marks, const slice *names, size_t count, si
     for (size_t i = !marks.unrequested; i <= count + (marks.number != 0); i++) {
         const slice name = i == 0       ? SLICE_LIT(PEERS_UNREQUESTED)
                            : i <= count ? names[i - 1]
-                                        : peers_number_group(marks.number, number);
+                                        : peers_format_message_number_as_group(marks.number, number);
         if (*len > 0)
             text[(*len)++] = ' ';
         memcpy(text + *len, name.ptr, name.len);
@@ -88,7 +88,8 @@ void frame_texts_free(struct frame_texts *texts)
     free(texts->reply);
 }
 
-struct message *frame_fit_stamp(const struct link *l, struct message *m, size_t limit, struct stamped *room)
+struct message *frame_strip_stamp_if_too_large(const struct link *l, struct message *m, size_t limit,
+                                               struct stamped *room)
 {
     struct message *fitted = stamp_strip_if_too_large(m, limit, room);
     if (fitted != m)

@@ -87,12 +87,13 @@ void frame_read_free(struct frame_message *f, struct origin *from);
 
 struct stamped;
 /* Returns the most bytes that a stamped message may have on a route or gateway. */
-static inline size_t frame_stamp_limit(const struct link *l, bool is_midge)
+static inline size_t frame_max_stamped_message_size(const struct link *l, bool is_midge)
 {
     const int32_t limit = is_midge ? 0 : link_settings_of(l->params)->max_payload;
     return limit > 0 ? (size_t)limit : SIZE_MAX;
 }
 /* Works like stamp_strip_if_too_large (delivery/stamp.h), and warns if it has removed the stamp. */
-struct message *frame_fit_stamp(const struct link *, struct message *m, size_t limit, struct stamped *room);
+struct message *frame_strip_stamp_if_too_large(const struct link *, struct message *m, size_t limit,
+                                               struct stamped *room);
 
 #endif

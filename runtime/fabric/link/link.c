@@ -80,10 +80,10 @@ static void end(struct link *l, int dial_error)
     if (l->ended)
         return;
     l->ended = true;
-    receivers_leave(l->params->delivery, &l->peer);
+    receivers_remove_peer(l->params->delivery, &l->peer);
     l->kind->end(l);
     peer_auth_cancel(l);
-    link_drop_pending(l);
+    link_free_incomplete_message(l);
     if (d != NULL)
         dial_ended(d, dial_error);
 }
@@ -211,7 +211,7 @@ void link_renew(struct link *l, struct touched *t)
     outbox_unlock(o);
 }
 
-static void request_attention(struct link *l, atomic_bool *reason, struct touched *t)
+static void set_flag_and_wake_link(struct link *l, atomic_bool *reason, struct touched *t)
 {
     struct outbox *o = &l->conn.out;
     atomic_store(reason, true);
@@ -223,14 +223,14 @@ static void request_attention(struct link *l, atomic_bool *reason, struct touche
 
 void link_request_liveness_check(struct link *l, struct touched *t)
 {
-    request_attention(l, &l->doubted, t);
+    set_flag_and_wake_link(l, &l->doubted, t);
 }
 
 bool link_is_drained(struct link *l, int64_t since, struct touched *t)
 {
     if (atomic_load(&l->drained) > since)
         return true;
-    request_attention(l, &l->wants_ping, t);
+    set_flag_and_wake_link(l, &l->wants_ping, t);
     return false;
 }
 
@@ -269,8 +269,8 @@ static void on_free(struct net_conn *conn)
 }
 
 static const struct net_conn_handler handler = {.bytes = link_on_bytes,
-                                                .sunk = link_on_body_filled,
-                                                .secured = link_on_secured,
+                                                .sunk = link_on_payload_received,
+                                                .secured = link_on_tls_handshake_done,
                                                 .attention = on_attention,
                                                 .down = on_down,
                                                 .late = on_write_deadline,
@@ -278,7 +278,7 @@ static const struct net_conn_handler handler = {.bytes = link_on_bytes,
                                                 .closed = on_closed,
                                                 .free = on_free};
 
-bool link_owns(const struct net_conn *conn)
+bool link_is_link_connection(const struct net_conn *conn)
 {
     return conn->handler == &handler;
 }
@@ -319,7 +319,7 @@ void link_authenticated(struct link *l)
 static struct link *make_link(const struct link_kind *kind)
 {
     size_t size = (kind->size + OUTBOX_ALIGN - 1) / OUTBOX_ALIGN * OUTBOX_ALIGN;
-    struct link *l = must_aligned(OUTBOX_ALIGN, size);
+    struct link *l = must_aligned_alloc(OUTBOX_ALIGN, size);
     memset(l, 0, size);
     return l;
 }

@@ -63,7 +63,7 @@ struct link_params {
     struct log_budget log_budgets[2]; /* It must be the last member, for link_params_copy. */
 };
 
-bool link_owns(const struct net_conn *);
+bool link_is_link_connection(const struct net_conn *);
 
 /* Returns the parameters with new budgets. An assignment would race with the links that use the old ones. */
 static inline struct link_params link_params_copy(const struct link_params *from)
@@ -200,7 +200,7 @@ struct link {
     _Atomic(enum compression_mode) effective_compression;
     struct net_layer *pack;   /* the compression layer; NULL: none */
     bool websocket;           /* the connection was accepted over WebSocket */
-    const char *needs_secret; /* copied from the link's websocket_request, or NULL */
+    const char *needs_secret; /* copied from websocket_request.needs_secret; may be NULL */
     bool late_closes;         /* The value of link_settings.late_closes at the last read. */
     bool agreed;
     bool input_is_compressed; /* buffered input after the current line is compressed */
@@ -274,9 +274,9 @@ void link_update_compression(struct link *l, const struct compression *c);
 void link_renew(struct link *l, struct touched *t);
 /* Checks the peer's key against the current pins. If none matches, closes the link and returns false. */
 bool link_stays_pinned(struct link *l);
-/* Closes the link, and returns false, if `tls` has lost the authority of the peer's certificate.
+/* Closes the link and returns false if `tls` no longer trusts the CA of the peer's certificate.
  * link_stays_pinned includes this check for the link's own context. */
-bool link_stays_trusted(struct link *l, struct net_tls_context *tls);
+bool link_close_unless_ca_is_trusted(struct link *l, struct net_tls_context *tls);
 /* Returns the compression mode to announce in INFO, or an empty slice to omit it. */
 slice link_compression(const struct link *l);
 /* Cancels the authentication timeout. Call it when the handshake is complete. */

@@ -39,7 +39,7 @@ static struct delivery *delivery_of(const struct link *l)
 void link_join_surveys(struct link *l)
 {
     if (!l->ended)
-        receivers_join(delivery_of(l), &l->peer);
+        receivers_add_peer(delivery_of(l), &l->peer);
 }
 
 /* Returns the account that a question names, or NULL, and sets the origin of the peer's messages. */
@@ -56,7 +56,7 @@ static void on_survey(struct link *l, slice words)
 {
     struct origin from;
     struct account *a = account_of_query(l, receivers_account_of_query(words), &from);
-    receivers_on_query(delivery_of(l), &l->peer, &from, a, words);
+    receivers_on_survey_query(delivery_of(l), &l->peer, &from, a, words);
 }
 
 /* A query about an account that this server does not know gets no reply. */
@@ -107,7 +107,7 @@ void link_on_ok(struct link *l, slice line)
     else if (slice_eq_str(verb, "SURVEY"))
         on_survey(l, words);
     else if (slice_eq_str(verb, "SURVEYED"))
-        receivers_on_answer(delivery_of(l), &l->peer, words);
+        receivers_on_survey_reply(delivery_of(l), &l->peer, words);
     else if (l->kind->on_note != NULL)
         l->kind->on_note(l, verb, words);
 }

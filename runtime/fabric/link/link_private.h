@@ -31,9 +31,9 @@ static inline void link_apply_new_settings(struct link *l)
 /* ---- link_read.c ---- */
 
 size_t link_on_bytes(struct net_conn *conn, slice all);
-void link_on_body_filled(struct net_conn *conn);
+void link_on_payload_received(struct net_conn *conn);
 /* Frees the message whose payload is incomplete, if there is one. */
-void link_drop_pending(struct link *l);
+void link_free_incomplete_message(struct link *l);
 
 /* ---- link_note.c ---- */
 
@@ -44,7 +44,7 @@ void link_on_ok(struct link *l, slice line);
 
 /* ---- link_ping.c ---- */
 
-/* Schedules the first PING, or for a `silent` link its close as stale. */
+/* Schedules the first PING. For a `silent` link it schedules the close as a stale connection instead. */
 void link_begin_pinging(struct link *l);
 void link_on_pong(struct link *l);
 /* Begins the check that link_request_liveness_check has requested. */
@@ -57,7 +57,7 @@ void link_choose_compression(struct link *l, int64_t rtt);
 
 /* ---- link_tls.c ---- */
 
-void link_on_secured(struct net_conn *conn, const char *error);
+void link_on_tls_handshake_done(struct net_conn *conn, const char *error);
 
 /* ---- link_pace.c ---- */
 

@@ -11,7 +11,7 @@
 
 /* ---- messages ---- */
 
-void link_drop_pending(struct link *l)
+void link_free_incomplete_message(struct link *l)
 {
     net_conn_sink(&l->conn, NULL, 0);
     if (l->pending != NULL)
@@ -82,7 +82,7 @@ static void begin_pending(struct link *l, const struct codec_fabric_msg *m, slic
     }
 }
 
-void link_on_body_filled(struct net_conn *conn)
+void link_on_payload_received(struct net_conn *conn)
 {
     struct link *l = link_of(conn);
     codec_fabric_payload_taken(&l->parser, codec_fabric_payload_left(&l->parser));
@@ -98,7 +98,7 @@ static void end_pending(struct link *l, slice payload)
         payload = slice_make(p->body->bytes, p->msg.size);
     }
     deliver(l, &p->msg, payload, p->body);
-    link_drop_pending(l);
+    link_free_incomplete_message(l);
 }
 
 /* ---- lines ---- */
@@ -275,8 +275,8 @@ size_t link_on_bytes(struct net_conn *conn, slice all)
             break;
         if (codec_fabric_at_verb(&l->parser) && (!check_connect_is_first(l, in) || link_is_partial_note(in)))
             break;
-        if (train_is_due(&tries) && in.len > 0) {
-            train_tried(&tries, link_receive_train(l, d, &in));
+        if (train_should_try_now(&tries) && in.len > 0) {
+            train_record_attempt(&tries, link_receive_train(l, d, &in));
             continue;
         }
         const uint8_t *line = in.ptr;

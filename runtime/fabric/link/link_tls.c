@@ -24,9 +24,9 @@ static bool is_pinned(const struct link *l)
     return false;
 }
 
-bool link_stays_trusted(struct link *l, struct net_tls_context *tls)
+bool link_close_unless_ca_is_trusted(struct link *l, struct net_tls_context *tls)
 {
-    if (l->to_proxy || net_tls_is_trusted(tls, l->conn.tls))
+    if (l->to_proxy || net_tls_peer_is_still_trusted(tls, l->conn.tls))
         return true;
     link_log(l, LOG_ERR, "Closing the connection: " NET_TLS_DISTRUSTED);
     link_close(l, "TLS Handshake Failure");
@@ -38,10 +38,10 @@ bool link_stays_pinned(struct link *l)
     bool stays = is_pinned(l);
     if (!stays)
         link_close(l, "TLS Handshake Failure");
-    return stays && link_stays_trusted(l, l->params->tls);
+    return stays && link_close_unless_ca_is_trusted(l, l->params->tls);
 }
 
-void link_on_secured(struct net_conn *conn, const char *error)
+void link_on_tls_handshake_done(struct net_conn *conn, const char *error)
 {
     struct link *l = link_of(conn);
     if (error == NULL && !is_pinned(l))

@@ -112,21 +112,22 @@ static bool write_frame(struct delivery *d, struct origin *from, struct account 
     return waits > 0;
 }
 
-static size_t stamp_limit_of(const struct delivery_peer *to)
+static size_t max_stamped_message_size(const struct delivery_peer *to)
 {
-    return frame_stamp_limit(link_of_peer(to), atomic_load_explicit(&to->requeues, memory_order_relaxed));
+    return frame_max_stamped_message_size(link_of_peer(to),
+                                          atomic_load_explicit(&to->requeues, memory_order_relaxed));
 }
 
 /* Sends the message as a frame, without the publisher's header if that makes it too large for the peer. */
 static bool send_frame(struct delivery *d, struct origin *from, struct account *a, slice mark,
                        const struct delivery_frame *to, struct message *m)
 {
-    const size_t limit = stamp_limit_of(to->peer);
+    const size_t limit = max_stamped_message_size(to->peer);
     if (message_size(m) <= limit)
         return write_frame(d, from, a, mark, to, m);
     struct stamped room;
-    const bool sent =
-        write_frame(d, from, a, mark, to, frame_fit_stamp(link_of_peer(to->peer), m, limit, &room));
+    const bool sent = write_frame(d, from, a, mark, to,
+                                  frame_strip_stamp_if_too_large(link_of_peer(to->peer), m, limit, &room));
     stamp_release(&room);
     return sent;
 }
@@ -209,7 +210,7 @@ static size_t send_train(struct delivery *d, struct origin *from, struct account
     const struct peer_permissions *peer = atomic_load_explicit(&r->peer_permissions, memory_order_acquire);
     size_t waits;
     if (!r->headers || from->after != NULL || route_permissions_of(fabric_of(r))->export != NULL ||
-        (peer != NULL && peer->import.len > 0) || stamp_limit_of(to) < TRAIN_BYTES_MAX)
+        (peer != NULL && peer->import.len > 0) || max_stamped_message_size(to) < TRAIN_BYTES_MAX)
         return 0;
     size_t sent =
         link_send_train(&r->link, d, a, r->account[0] != '\0' ? SLICE_EMPTY : a->name, train, &waits);
@@ -246,7 +247,7 @@ void route_on_message(struct link *l, const struct codec_fabric_msg *in, slice p
         return;
     frame_read(&f, &from, in, payload, body);
     frame_count_in(d, a, ACCOUNT_ROUTES, &f.message);
-    f.message.number = peers_take_number(&from);
+    f.message.number = peers_take_message_number_from_groups(&from);
     from.requeued = from.group_count > 1 && peers_is_tried_mark(from.groups[from.group_count - 1]);
     struct gateways *gateways = fabric_of(r)->gateways;
     if (traced_begin(&t, l, d, a, &f.message) &&

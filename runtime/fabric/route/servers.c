@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* If a host name has fewer other addresses than this, one route from each server connects them all. */
+/* With fewer other addresses for a host name, one route from each server connects the whole cluster. */
 enum { SPLIT_ADDRESSES = 3 };
 
 /* Returns true if the dial is unnecessary, because a route to that server exists already. */

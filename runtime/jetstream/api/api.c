@@ -95,9 +95,9 @@ static bool is_delete_or_purge(const struct route *r)
            r->start == start_msg_delete || r->start == start_consumer_delete;
 }
 
-/* Returns whether another request may be in flight. When other accounts have used up the limit, an account
- * still gets its share of it, so the total stays bounded. No flood of other requests can crowd out deletes
- * and purges. */
+/* Returns whether another request may be in flight. Each account keeps a small share of the limit even when
+ * other accounts have used it up. Deletes and purges have a higher limit, so that other requests cannot crowd
+ * them out. */
 static bool has_room(struct js_api *api, slice account, const struct route *r)
 {
     size_t limit = is_read_only(r) ? api->options.max_info_inflight : api->options.max_inflight;
@@ -172,9 +172,9 @@ static bool may_read(const struct js_api *api, const struct route *route)
            api->tasks < FEW_TASKS;
 }
 
-bool call_may_create(struct js_call *call)
+bool call_has_memory_to_create(struct js_call *call)
 {
-    /* The estimated memory of a stream or consumer, for running requests that have yet to create theirs. */
+    /* The estimated memory of a stream or consumer. It is also counted for each unfinished request. */
     enum { OBJECT_BYTES = 32 << 10 };
     const struct js_api *api = call->api;
     return memory_admits(api->options.memory, MEMORY_FOR_OBJECT, OBJECT_BYTES + 4 * (int64_t)call->r.data.len,
@@ -186,7 +186,7 @@ void js_api_request(struct js_api *api, const struct js_api_request *r, int64_t 
 {
     const struct route *route = js_route_find(r->subject, slice_eq(r->account, api->options.system_account));
     if (route == NULL) {
-        change_log_reset(api, r);
+        change_log_consumer_reset(api, r);
         return;
     }
     struct js_call *call =

@@ -149,7 +149,7 @@ bool call_failed(struct js_call *, const struct js_task_result *);
 
 /* Logs the request if it resets a consumer. The consumer serves such a request itself, and does not know the
  * requester. */
-void change_log_reset(const struct js_api *, const struct js_api_request *);
+void change_log_consumer_reset(const struct js_api *, const struct js_api_request *);
 
 /* ---- body.c ---- */
 
@@ -254,6 +254,6 @@ void finish_consumer_list(struct js_call *, const struct js_task_result *);
 void gather_consumer(struct js_call *, size_t task, const struct js_task_result *);
 
 /* Returns whether the server has the memory for another stream or consumer. Otherwise it sets the failure. */
-bool call_may_create(struct js_call *);
+bool call_has_memory_to_create(struct js_call *);
 
 #endif

@@ -86,7 +86,7 @@ static void log_change(const struct js_api *api, const struct change *c, bool is
 }
 
 /* Returns the action of a task that has succeeded, or NULL if it needs no line. */
-static const char *action_of(const struct js_task *t)
+static const char *logged_action_of_task(const struct js_task *t)
 {
     const struct js_call *call = t->call;
     const bool is_durable = t->consumer_config.durable_name.len > 0;
@@ -116,13 +116,14 @@ static const char *action_of(const struct js_task *t)
 
 void js_api_log_change(const struct js_api *api, const struct js_task *t, const struct js_task_result *result)
 {
-    /* A task that leaves its reply to another server has been proposed by the meta leader, which logs it. For
-     * a purge or a message delete, the other server also does the work and logs it. */
+    /* If another server replies (`elsewhere`), this one is the meta leader, which logs the change. A purge or
+     * a message delete is the exception: the server that performs it logs it. */
     const bool is_of_stream = t->kind == JS_STREAM_PURGE || t->kind == JS_MSG_DELETE;
     const bool has_purged_some = t->kind == JS_STREAM_PURGE && result->count > 0;
     if ((result->failure != NULL && !has_purged_some) || (result->elsewhere && is_of_stream))
         return;
-    struct change c = {action_of(t), t->account, t->stream, t->consumer, t->client, "", SLICE_EMPTY};
+    struct change c = {
+        logged_action_of_task(t), t->account, t->stream, t->consumer, t->client, "", SLICE_EMPTY};
     if (t->kind == JS_STREAM_PURGE) {
         c.filter = t->purge.filter;
         snprintf(c.detail, sizeof c.detail, " (messages: %llu)", (unsigned long long)result->count);
@@ -133,7 +134,7 @@ void js_api_log_change(const struct js_api *api, const struct js_task *t, const 
         log_change(api, &c, t->kind == JS_ACCOUNT_PURGE);
 }
 
-void change_log_reset(const struct js_api *api, const struct js_api_request *r)
+void change_log_consumer_reset(const struct js_api *api, const struct js_api_request *r)
 {
     const slice prefix = SLICE_LIT("$JS.API.CONSUMER.RESET.");
     const struct js_api_sink *sink = &api->options.sink;
@@ -149,7 +150,8 @@ void change_log_reset(const struct js_api *api, const struct js_api_request *r)
     const struct catalog_consumer *consumer = stream != NULL ? catalog_consumer(stream, c.consumer) : NULL;
     if (consumer == NULL || consumer->config.durable_name.len == 0 || !js_reset_read(r->data, &seq, &why))
         return;
-    /* A reset needs no meta leader, and without one each server logs it. */
+    /* The meta leader logs a reset. A reset also works without a meta leader, and then every server logs it.
+     */
     if (api->options.clustered && sink->disposition(sink->ctx, JS_SCOPE_META, r->account, c.stream,
                                                     c.consumer, &why) == JS_HANDLE_ELSEWHERE)
         return;

@@ -179,17 +179,19 @@ static bool uses_streams_subject(const struct consumer_config *c, const struct s
     return to.len > 0 && slice_eq(to, consumer_settings_of(c).dead_letter);
 }
 
-/* Clones the request's configuration into *own, with the settings that it keeps from the `old` metadata or
- * gets from its stream. Returns false on allocation failure. */
-static bool copy_with_settings(struct consumer_config *own, struct consumer_config config,
-                               const struct codec_json_map *old, const struct stream_config *stream)
+/* Copies the request's configuration into *own, and adds the midge.* settings of the `old` metadata and of
+ * the stream. Returns false on allocation failure. */
+static bool copy_config_with_inherited_settings(struct consumer_config *own, struct consumer_config config,
+                                                const struct codec_json_map *old,
+                                                const struct stream_config *stream)
 {
     struct codec_json_pair room[CONSUMER_SETTINGS];
     const struct codec_json_map offered = consumer_settings_from_stream(&config, stream, room);
     bool pins = js_metadata_get(&config.metadata, JS_PIN_KEY).len == 0 &&
-                js_metadata_get(old, JS_PIN_KEY).len == 0 && consumer_settings_override(&config, old, stream);
+                js_metadata_get(old, JS_PIN_KEY).len == 0 &&
+                consumer_settings_differ_from_stream(&config, old, stream);
     struct codec_json_pair *kept = js_metadata_keep_settings(&config.metadata, old, &offered);
-    struct codec_json_pair *pinned = pins ? js_metadata_pin(&config.metadata) : NULL;
+    struct codec_json_pair *pinned = pins ? js_metadata_set_pin_key(&config.metadata) : NULL;
     struct codec_json_pair *inherited = consumer_settings_inherit(&config, stream);
     bool copied = consumer_config_copy(own, &config);
     free(inherited);
@@ -198,7 +200,7 @@ static bool copy_with_settings(struct consumer_config *own, struct consumer_conf
     return copied;
 }
 
-/* Returns whether the consumer gets JS_GRANTED_KEY. A repeated create must match the `existing` one. */
+/* Returns whether to mark the consumer with JS_GRANTED_KEY. A repeated create keeps the existing mark. */
 static bool is_granted(const struct js_call *call, const struct consumer_body *b,
                        const struct catalog_consumer *existing)
 {
@@ -223,20 +225,21 @@ static enum catalog_verdict put_consumer_in_catalog(struct js_call *call, struct
     *c = catalog_consumer(s, call->consumer);
     if (*c != NULL)
         keep_start(&config, &(*c)->config);
-    else if (!call_may_create(call))
+    else if (!call_has_memory_to_create(call))
         return CATALOG_REFUSED;
     struct consumer_config own;
-    bool counted = (config.direct || config.sourcing) &&
-                   (*c != NULL ? catalog_consumer_is_counted(*c)
-                               : js_requester_is_client(call->r.client, catalog_charges_leaf_nodes(s)));
+    bool counted =
+        (config.direct || config.sourcing) &&
+        (*c != NULL ? catalog_consumer_counts_toward_limit(*c)
+                    : js_requester_is_client(call->r.client, catalog_limits_leaf_node_consumers(s)));
     struct codec_json_pair *marked = counted ? js_metadata_mark_counted(&config.metadata) : NULL;
     const bool granted = is_granted(call, b, *c);
-    struct codec_json_pair *with_grant = granted ? js_metadata_mark_granted(&config.metadata) : NULL;
+    struct codec_json_pair *with_grant = granted ? js_metadata_add_granted_key(&config.metadata) : NULL;
     const struct codec_json_map old = *c != NULL ? (*c)->config.metadata : (struct codec_json_map){0};
     /* A repeated create must match, although the stream's settings may have changed since the first one. */
     const struct stream_config defaults = {
         .metadata = *c != NULL && b->action == ACTION_CREATE ? old : s->config.metadata};
-    bool copied = copy_with_settings(&own, config, &old, &defaults);
+    bool copied = copy_config_with_inherited_settings(&own, config, &old, &defaults);
     free(with_grant);
     free(marked);
     if (!copied) {

@@ -60,13 +60,13 @@ static bool has_subject(const struct stream_config *c, slice subject)
     return subject.len == 0;
 }
 
-/* The streams that the index of subjects has found. Beyond FOUND_MAX only `count` grows. */
+/* The streams that a search by subject has found. Beyond FOUND_MAX only `count` grows. */
 struct found_streams {
     struct named items[FOUND_MAX];
     size_t count;
 };
 
-static void add_found(void *ctx, const void *owner)
+static void add_found_stream(void *ctx, const void *owner)
 {
     struct found_streams *f = ctx;
     const struct catalog_stream *s = owner;
@@ -81,11 +81,12 @@ static int by_name(const void *a, const void *b)
 
 /* Lists the streams of a subject through the index of subjects. Returns false if so many subjects match that
  * a pass over the sorted streams is better. */
-static bool find_by_index(struct js_call *call, struct page *p, const struct catalog_account *a, size_t limit)
+static bool list_streams_by_subject_index(struct js_call *call, struct page *p,
+                                          const struct catalog_account *a, size_t limit)
 {
     struct found_streams found;
     found.count = 0;
-    subject_owners_each(&a->subject_owners, p->body->subject, add_found, &found);
+    subject_owners_each(&a->subject_owners, p->body->subject, add_found_stream, &found);
     if (found.count > FOUND_MAX)
         return false;
     qsort(found.items, found.count, sizeof found.items[0], by_name);
@@ -98,7 +99,7 @@ static bool find_by_index(struct js_call *call, struct page *p, const struct cat
 
 static void find_streams(struct js_call *call, struct page *p, const struct catalog_account *a, size_t limit)
 {
-    if (codec_subject_is_subscription(p->body->subject) && find_by_index(call, p, a, limit))
+    if (codec_subject_is_subscription(p->body->subject) && list_streams_by_subject_index(call, p, a, limit))
         return;
     for (size_t i = 0; i < a->streams.count; i++) {
         const struct catalog_stream *s = a->streams.items[i].value;
@@ -154,7 +155,7 @@ static void absent_add(struct absent *a, slice name, const char *why)
     codec_json_string(&a->reasons, slice_str(why));
 }
 
-/* Puts its members into call->tail, which follows the list. */
+/* Writes the JSON members "missing" and "offline" into call->tail, and frees their buffers. */
 static void absent_end(struct js_call *call, struct absent *a)
 {
     if (a->count > 0) {

@@ -57,10 +57,10 @@ static const struct codec_json_table found_table =
 /* Writes the message, or only its subject if a deny entry in the request's headers covers that subject. */
 static void put_message(struct codec_json_writer *w, slice hdr, slice message)
 {
-    struct permissions *denials = hdr.len > 0 ? denials_read(hdr) : NULL;
+    struct permissions *denials = hdr.len > 0 ? denials_parse_from_headers(hdr) : NULL;
     struct found_subject found = {};
     if (denials == NULL || (js_document_read(&found_table, &found, message, false, &(struct js_failure){}) &&
-                            !permissions_hides_stored(denials, found.subject, SLICE_EMPTY)))
+                            !permissions_deny_stored_subject(denials, found.subject, SLICE_EMPTY)))
         codec_json_raw(w, message);
     else
         js_message_write(w, &(struct store_msg){.subject = found.subject}, true);

@@ -17,8 +17,7 @@
 
 #define READS "hardening.check_reads: "
 
-/* A request's check stops comparing and searching after this many steps, and assumes the worst of the rest.
- */
+/* After this many steps, the check of a request stops and assumes the worst of what it has not examined. */
 enum { STEPS_MAX = 1 << 21, STEPS_PER_STREAM = 256 };
 enum { ORIGINS_DEEP = 16 }; /* the longest chain of origins that a search follows */
 /* The time that a member of a cluster may need to learn of a stream whose creation has been confirmed. */
@@ -31,13 +30,13 @@ struct judge {
     slice account;
     slice stream;     /* the name in the configuration */
     bool administers; /* The user may create and update streams of every name. */
-    /* is_blind: the user cannot read the stream's messages, and so creates the stream for others. has_output:
-     * the stream would publish them, which would let the user read them after all. */
+    /* is_blind: the user may not read the stream's messages. has_output: the stream publishes messages, which
+     * could reveal them to that user. renames: the stream changes the subjects of messages. */
     bool is_blind, has_output, renames;
     slice opened; /* the stored subjects that get a new destination, as a pattern; empty: none */
     struct stream_config present;
     struct consumer_config consumer; /* the existing consumer that the request names; empty if unknown */
-    /* The request gives that consumer a new effect; and one that bypasses the user's connection. */
+    /* `adds`: the consumer gets a new effect. `adds_outlet`: the effect bypasses the user's connection. */
     bool adds, adds_outlet;
     bool misses_stream; /* The catalog lacks a stream that the check has looked for. */
     size_t steps;
@@ -47,7 +46,7 @@ struct judge {
 enum delivery_capture js_guard_stream_captures(struct delivery_host *h, slice account, slice pattern)
 {
     struct catalog *catalog = atomic_load(&h->catalog);
-    if (catalog != NULL && catalog_stores_replies(catalog, account, pattern))
+    if (catalog != NULL && catalog_would_capture_replies(catalog, account, pattern))
         return DELIVERY_CAPTURED;
     return catalog != NULL && catalog_has_account(catalog, account) && h->catalog_is_current != NULL &&
                    atomic_load(h->catalog_is_current)
@@ -64,18 +63,20 @@ static slice origin_api_prefix(const struct judge *j, const struct stream_source
     return slice_first(api, api.len - (api.len > 0 && api.ptr[api.len - 1] == '.'));
 }
 
-/* Returns whether the user may publish to all of the origin's API + `call` + its name + `rest` + `filter`. */
+/* Returns whether the user may publish to <the origin's API prefix><call><origin><rest><filter>. */
 static bool may_call(const struct judge *j, const struct stream_source *o, const char *call, const char *rest,
                      slice filter)
 {
     const struct targets_call external = {.prefixes = {origin_api_prefix(j, o)}};
     SCOPED_OUT text = js_format("%s%.*s%s%.*s", call, LOG_SLICE(o->name), rest, LOG_SLICE(filter));
-    return targets_may_call(j->check, o->external.api.len > 0 ? &external : j->call, codec_out_slice(&text));
+    return targets_may_call_api(j->check, o->external.api.len > 0 ? &external : j->call,
+                                codec_out_slice(&text));
 }
 
-/* Returns whether `holds` is true of any of the API subjects `calls` for the stream, or longer ones. */
-static bool holds_for_any_request(const struct judge *j, slice api, const char *const *calls, slice stream,
-                                  bool (*holds)(const struct permissions *, slice pattern))
+/* Returns whether `holds` is true for any subject <api>.<call>.<stream>, with or without a final ".>". */
+static bool test_permission_on_api_subjects(const struct judge *j, slice api, const char *const *calls,
+                                            slice stream,
+                                            bool (*holds)(const struct permissions *, slice pattern))
 {
     bool found = false;
     for (size_t i = 0; !found && calls[i / 2] != NULL; i++) {
@@ -86,15 +87,15 @@ static bool holds_for_any_request(const struct judge *j, slice api, const char *
     return found;
 }
 
-/* Returns whether the user may send one of the calls for a stream of the pattern, under any domain. */
-static bool may_send_any_request(const struct judge *j, const char *const *calls, slice stream)
+/* Returns whether the user may send any of the API `calls` for a matching stream, in any domain. */
+static bool may_call_any_api_for_stream(const struct judge *j, const char *const *calls, slice stream)
 {
     const slice prefixes[] = {SLICE_LIT("$JS.API"), j->call->prefixes[0], j->call->prefixes[1]};
-    bool may =
-        holds_for_any_request(j, SLICE_LIT("$JS.*.API"), calls, stream, permissions_allow_some_domain_api);
+    bool may = test_permission_on_api_subjects(j, SLICE_LIT("$JS.*.API"), calls, stream,
+                                               permissions_allow_api_of_some_domain);
     for (size_t i = 0; !may && i < countof(prefixes); i++)
         may = prefixes[i].len > 0 &&
-              holds_for_any_request(j, prefixes[i], calls, stream, permissions_publish_some);
+              test_permission_on_api_subjects(j, prefixes[i], calls, stream, permissions_publish_some);
     return may;
 }
 
@@ -111,9 +112,9 @@ static bool find_origin(const struct judge *j, const struct stream_source *o, st
            catalog_copy_stream(j->catalog, j->account, o->name, out);
 }
 
-/* Returns whether the permission for gets is enough to copy the origin. It is not for a work queue, from
- * which the consumer of a mirror or source removes messages. */
-static bool get_permission_suffices(const struct judge *j, const struct stream_source *o)
+/* Returns whether permission to get messages is enough to mirror or source the origin. A work queue needs
+ * more, because the consumer of a mirror or source removes messages from it. */
+static bool may_copy_with_get_permission(const struct judge *j, const struct stream_source *o)
 {
     struct stream_config origin;
     const bool drains = find_origin(j, o, &origin) && origin.retention == RETENTION_WORKQUEUE;
@@ -132,7 +133,7 @@ static bool may_request_messages(const struct judge *j, const struct stream_sour
         return true;
     return (may_call(j, o, ".STREAM.MSG.GET.", "", SLICE_EMPTY) ||
             may_call(j, o, ".DIRECT.GET.", "", SLICE_EMPTY) || may_call(j, o, ".DIRECT.GET.", ".", filter)) &&
-           get_permission_suffices(j, o);
+           may_copy_with_get_permission(j, o);
 }
 
 /* ---- streams that can hold a denied subject ----
@@ -141,7 +142,7 @@ static bool may_request_messages(const struct judge *j, const struct stream_sour
  * else that a request does with the message can lose that subject, alone or together with later requests. So
  * a request for a stream that can hold a denied subject needs filters that leave those subjects out. */
 
-/* One stream in a chain of mirrors and sources. Its messages on `within` reach the stream that is checked. */
+/* A stream in a chain of origins. Its messages that match `within` reach the stream being checked. */
 struct holdings {
     struct judge *judge;
     const struct holdings *copy; /* the stream that has this one as its origin, or NULL */
@@ -152,8 +153,8 @@ struct holdings {
     slice *deny; /* receives the deny entry that ends the search */
 };
 
-/* Returns the subjects that two overlapping patterns have in common, or all of `b` if they do not fit. */
-static slice intersect(slice a, slice b, struct codec_out out)
+/* Returns the intersection of two overlapping patterns, or `b` if the result is too long for `out`. */
+static slice intersect_subject_patterns(slice a, slice b, struct codec_out out)
 {
     const slice whole = b;
     for (slice x, y, rest_a = a, rest_b = b;
@@ -168,31 +169,33 @@ static slice intersect(slice a, slice b, struct codec_out out)
     return codec_out_ok(&out) ? codec_out_slice(&out) : whole;
 }
 
-static bool filters_exclude_denied(const struct holdings *h, slice held, bool is_vague)
+static bool filters_exclude_denied_subjects(const struct holdings *h, slice held, bool is_vague)
 {
     char room[512];
     const struct permissions *p = h->judge->check->permissions;
-    slice deny = permissions_find_stored_deny(p, held, is_vague);
+    slice deny = permissions_find_deny_for_stored_subjects(p, held, is_vague);
     if (deny.len == 0)
         return true;
     for (size_t i = 0; i < h->count && ++h->judge->steps <= STEPS_MAX; i++) {
         const slice filter = h->filters[i].len > 0 ? h->filters[i] : SLICE_LIT(">");
-        deny = !codec_subject_collide(filter, held)
-                   ? SLICE_EMPTY
-                   : permissions_find_stored_deny(p, intersect(filter, held, codec_out_on(room, sizeof room)),
-                                                  is_vague);
+        deny =
+            !codec_subject_collide(filter, held)
+                ? SLICE_EMPTY
+                : permissions_find_deny_for_stored_subjects(
+                      p, intersect_subject_patterns(filter, held, codec_out_on(room, sizeof room)), is_vague);
         if (deny.len > 0)
             break;
     }
-    *h->deny =
-        deny.len > 0 || h->judge->steps <= STEPS_MAX ? deny : permissions_find_stored_deny(p, held, is_vague);
+    *h->deny = deny.len > 0 || h->judge->steps <= STEPS_MAX
+                   ? deny
+                   : permissions_find_deny_for_stored_subjects(p, held, is_vague);
     return h->deny->len == 0;
 }
 
-static bool holds_nothing_denied(struct holdings, const struct stream_source *);
+static bool origin_stores_no_denied_subject(struct holdings, const struct stream_source *);
 
 /* ORIGINS_DEEP bounds the recursion. */
-static bool effect_copies_nothing_denied(void *holdings, const struct effect *e)
+static bool effect_stores_no_denied_subject(void *holdings, const struct effect *e)
 {
     char room[512];
     struct holdings h = *(const struct holdings *)holdings;
@@ -201,13 +204,13 @@ static bool effect_copies_nothing_denied(void *holdings, const struct effect *e)
         !codec_subject_collide(e->subject, h.within))
         return true;
     h.copy = holdings;
-    h.within = intersect(h.within, e->subject, codec_out_on(room, sizeof room));
-    return e->kind == EFFECT_READ ? holds_nothing_denied(h, e->origin)
-                                  : filters_exclude_denied(&h, h.within, false);
+    h.within = intersect_subject_patterns(h.within, e->subject, codec_out_on(room, sizeof room));
+    return e->kind == EFFECT_READ ? origin_stores_no_denied_subject(h, e->origin)
+                                  : filters_exclude_denied_subjects(&h, h.within, false);
 }
 
 /* A stream that this server cannot see may hold any subject. */
-static bool holds_nothing_denied(struct holdings h, const struct stream_source *o)
+static bool origin_stores_no_denied_subject(struct holdings h, const struct stream_source *o)
 {
     struct judge *j = h.judge;
     struct stream_config origin;
@@ -220,9 +223,9 @@ static bool holds_nothing_denied(struct holdings h, const struct stream_source *
     j->steps += STEPS_PER_STREAM;
     if (++h.depth > ORIGINS_DEEP || j->steps > STEPS_MAX || !find_origin(j, o, &origin)) {
         j->misses_stream |= is_local && h.depth <= ORIGINS_DEEP && j->steps <= STEPS_MAX;
-        return filters_exclude_denied(&h, h.within, !stream_kind_is_mqtt(stream_kind_of(o->name)));
+        return filters_exclude_denied_subjects(&h, h.within, !stream_kind_is_mqtt(stream_kind_of(o->name)));
     }
-    const bool allowed = stream_effects(&origin, effect_copies_nothing_denied, &h);
+    const bool allowed = stream_for_each_effect(&origin, effect_stores_no_denied_subject, &h);
     stream_config_free(&origin);
     return allowed;
 }
@@ -237,7 +240,7 @@ static bool origin_filters_exclude_denied(struct judge *j, const char *what, con
     const struct holdings h = {
         .judge = j, .within = SLICE_LIT(">"), .filters = filters, .count = count, .deny = &deny};
     return c->reads == TARGETS_UNCHECKED || c->leaf_subject.len > 0 ||
-           !permissions_have_subscribe_deny(c->permissions) || holds_nothing_denied(h, o) ||
+           !permissions_have_subscribe_deny(c->permissions) || origin_stores_no_denied_subject(h, o) ||
            targets_refuse(c, what, o->name,
                           READS "the stream can hold subjects of the subscribe deny entry \"%.*s\", so %s",
                           LOG_SLICE(deny), remedy);
@@ -248,7 +251,8 @@ static bool origin_filters_exclude_denied(struct judge *j, const char *what, con
 #define NEEDS_INBOX  "its reply subject must begin with _INBOX, or be in reply_subjects and enter no stream"
 
 /* Like origin_filters_exclude_denied, for the stream that the request names. */
-static bool filter_avoids_denied(struct judge *j, const char *what, slice filter, const char *remedy)
+static bool check_filter_against_deny_list(struct judge *j, const char *what, slice filter,
+                                           const char *remedy)
 {
     return origin_filters_exclude_denied(j, what, &(struct stream_source){.name = j->call->stream}, &filter,
                                          1, remedy);
@@ -258,26 +262,27 @@ static bool may_consume(struct judge *j, const char *what, const struct consumer
                         const char *remedy)
 {
     return c->filter_subjects.count == 0
-               ? filter_avoids_denied(j, what, c->filter_subject, remedy)
+               ? check_filter_against_deny_list(j, what, c->filter_subject, remedy)
                : origin_filters_exclude_denied(j, what, &(struct stream_source){.name = j->call->stream},
                                                c->filter_subjects.items, c->filter_subjects.count, remedy);
 }
 
 /* ---- mirrors and sources ---- */
 
-static bool may_copy(const struct judge *j, const struct effect *e)
+static bool may_mirror_or_source_origin(const struct judge *j, const struct effect *e)
 {
     static const char *const reads[] = {"STREAM.MSG.GET", "DIRECT.GET", "CONSUMER.CREATE", NULL};
     struct targets_check *c = j->check;
     const struct stream_source *o = e->origin;
     const bool is_exempt = j->administers && c->reads == TARGETS_DEFAULT;
     if (!may_request_messages(j, o, e->subject) &&
-        (!is_exempt || holds_for_any_request(j, origin_api_prefix(j, o), reads, o->name, has_deny_entry)))
+        (!is_exempt ||
+         test_permission_on_api_subjects(j, origin_api_prefix(j, o), reads, o->name, has_deny_entry)))
         return targets_refuse(
             c, e->setting, o->name,
             READS "it needs \"%.*s.CONSUMER.CREATE.%.*s.>\" in publish, and no deny entry for that",
             LOG_SLICE(origin_api_prefix(j, o)), LOG_SLICE(o->name));
-    /* A user who purges a mirror changes what others get from its origin. */
+    /* Purging a mirror would change the replies that other users get to direct gets of the origin. */
     if (e->is_mirror && permissions_have_grants(c->permissions) &&
         !may_call(j, o, ".STREAM.UPDATE.", "", SLICE_EMPTY))
         return targets_refuse(c, "mirror of", o->name,
@@ -330,10 +335,11 @@ static bool may_deliver(const struct judge *j, const struct effect *e, bool is_e
     if (e->origin != NULL && c->targets == TARGETS_STRICT)
         return targets_may_forward(c, e->setting, e->subject, false);
     return targets_may_deliver(c, e->setting, e->subject, e->queue, is_exempt) &&
-           (j->call->kind != TARGETS_CALL_CONSUMER || targets_may_consume_on(c, e->setting, e->subject));
+           (j->call->kind != TARGETS_CALL_CONSUMER ||
+            targets_may_receive_deliveries_on(c, e->setting, e->subject));
 }
 
-/* A republish that keeps the subjects publishes only what its stream has taken. */
+/* A republish that keeps subjects unchanged only repeats messages that the stream has captured. */
 static bool may_republish(const struct judge *j, const struct effect *e, bool is_exempt)
 {
     return (is_exempt && slice_eq(e->from, e->subject) && slice_eq_str(e->subject, ">") &&
@@ -341,7 +347,7 @@ static bool may_republish(const struct judge *j, const struct effect *e, bool is
            targets_may_forward(j->check, e->setting, e->subject, is_exempt);
 }
 
-static enum targets_level check_level_for_effect(const struct targets_check *c, enum effect_kind kind)
+static enum targets_level strictness_for_effect_kind(const struct targets_check *c, enum effect_kind kind)
 {
     return kind == EFFECT_CAPTURE || kind == EFFECT_READ ? c->reads : c->targets;
 }
@@ -349,14 +355,14 @@ static enum targets_level check_level_for_effect(const struct targets_check *c, 
 static bool may_cause_effect(const struct judge *j, const struct effect *e)
 {
     struct targets_check *c = j->check;
-    const bool is_default = check_level_for_effect(c, e->kind) == TARGETS_DEFAULT,
+    const bool is_default = strictness_for_effect_kind(c, e->kind) == TARGETS_DEFAULT,
                is_exempt = j->administers && is_default;
     const bool has_lists = !permissions_have_grants(c->permissions);
     switch (e->kind) {
     case EFFECT_CAPTURE:
         return may_capture(j, e);
     case EFFECT_READ:
-        return may_copy(j, e);
+        return may_mirror_or_source_origin(j, e);
     case EFFECT_CALL:
         /* Where reads are checked, the user must be allowed to request the origin's messages itself. */
         return (is_default &&
@@ -388,16 +394,16 @@ static bool is_new(void *judge, const struct effect *present)
 static bool stream_has_effect_already(struct judge *j, const struct effect *e)
 {
     j->wanted = e;
-    return !stream_effects(&j->present, is_new, j) && j->steps <= STEPS_MAX;
+    return !stream_for_each_effect(&j->present, is_new, j) && j->steps <= STEPS_MAX;
 }
 
-/* Returns whether the user may add this effect. An input that the stream has already is allowed, unless it
- * gets a new destination or brings denied subjects. */
+/* Returns whether the user may add this effect. The stream may keep capturing or copying what it does
+ * already, unless those messages get a new destination or have denied subjects. */
 static bool allows(void *judge, const struct effect *e)
 {
     struct judge *j = judge;
     struct targets_check *c = j->check;
-    const enum targets_level level = check_level_for_effect(c, e->kind);
+    const enum targets_level level = strictness_for_effect_kind(c, e->kind);
     const bool is_input = e->kind == EFFECT_CAPTURE || e->kind == EFFECT_READ;
     if (level != TARGETS_UNCHECKED && !may_cause_effect(j, e) &&
         (level == TARGETS_STRICT ||
@@ -409,13 +415,14 @@ static bool allows(void *judge, const struct effect *e)
         return origin_filters_exclude_denied(j, "copy of", e->origin, &e->subject, 1, NEEDS_FILTER);
     /* The stream stores what comes on the deliver subjects of its origins. */
     return e->kind != EFFECT_DELIVER || e->origin == NULL || c->reads == TARGETS_UNCHECKED ||
-           c->leaf_subject.len > 0 || !permissions_deny_user_subjects(c->permissions) ||
-           !(api_guard_is_inbox(e->subject) || permissions_overlap_replies(c->permissions, e->subject)) ||
+           c->leaf_subject.len > 0 || !permissions_deny_application_subjects(c->permissions) ||
+           !(api_guard_is_inbox(e->subject) ||
+             permissions_overlap_reply_subjects(c->permissions, e->subject)) ||
            targets_refuse(c, e->setting, e->subject,
                           READS "a user with deny entries may not store its inboxes");
 }
 
-static bool note_output(void *judge, const struct effect *e)
+static bool record_stream_output_effect(void *judge, const struct effect *e)
 {
     struct judge *j = judge;
     if (e->kind != EFFECT_RENAME && e->kind != EFFECT_PUBLISH && e->kind != EFFECT_DEAD_LETTER)
@@ -428,8 +435,8 @@ static bool note_output(void *judge, const struct effect *e)
 
 /* ---- consumers, gets and pulls ---- */
 
-/* Returns whether the messages on the subject reach only connections, which check them one by one. The user's
- * streams capture none of its inboxes and reply_subjects, but could take any other subject later. */
+/* Returns whether only connections, which apply deny lists, receive the subject. A stream that the user
+ * creates later could capture any subject except the user's inboxes and reply_subjects. */
 static bool reaches_only_connections(struct judge *j, slice subject, bool may_be_taken_later)
 {
     struct catalog *catalog = atomic_load(&j->check->delivery->host->catalog);
@@ -441,27 +448,28 @@ static bool reaches_only_connections(struct judge *j, slice subject, bool may_be
 
 /* Returns whether the stream or consumer will obey the deny entries in the headers of a get or pull
  * (screen.h). An ack does not show in which domain its consumer is. */
-static bool receiver_obeys_deny_header(const struct judge *j)
+static bool does_stream_obey_deny_header(const struct judge *j)
 {
     return j->catalog != NULL && j->call->kind != TARGETS_CALL_NEXT &&
            js_screen_deny_list_fits_header(j->check->permissions) &&
-           !receivers_have_older_member(j->check->delivery);
+           !receivers_has_peer_without_survey_support(j->check->delivery);
 }
 
 /* Returns whether the reply can only reach connections, which apply deny lists. The user could create a
  * stream on the reply subject while its get or pull is in flight. */
-static bool is_reply_checked(struct judge *j, slice reply)
+static bool do_deny_lists_apply_to_reply(struct judge *j, slice reply)
 {
     static const char *const changes[] = {"STREAM.CREATE", "STREAM.UPDATE", "STREAM.RESTORE", NULL};
     return reaches_only_connections(j, reply, false) ||
-           reaches_only_connections(
-               j, reply, receiver_obeys_deny_header(j) || !may_send_any_request(j, changes, SLICE_LIT("*")));
+           reaches_only_connections(j, reply,
+                                    does_stream_obey_deny_header(j) ||
+                                        !may_call_any_api_for_stream(j, changes, SLICE_LIT("*")));
 }
 
-/* Returns whether the consumer cannot lose messages that the user is denied. A consumer on a Go server or
- * 0.6.0 does not check its receivers first (receivers.h). Without explicit acks it finishes a withheld
- * message, which its stream then removes. */
-static bool cannot_discard_denied(struct judge *j, const struct consumer_config *c)
+/* Returns whether the consumer cannot lose messages that the user is denied. On a Go server or 0.6.0, a
+ * consumer sends without checking deny lists (receivers.h). Without explicit acks, a message that the user's
+ * connection drops then counts as acknowledged, and the stream removes it. */
+static bool consumer_preserves_denied_messages(struct judge *j, const struct consumer_config *c)
 {
     return c->ack_policy == CONSUMER_ACK_EXPLICIT || j->catalog == NULL ||
            !catalog_stream_removes_acked(j->catalog, j->account, j->call->stream) ||
@@ -475,19 +483,19 @@ static bool find_consumer(struct judge *j, slice name)
            catalog_copy_consumer(j->catalog, j->account, j->call->stream, name, &j->consumer);
 }
 
-/* Messages of the consumer's earlier filters may be pending, and only the pull's deny header stops those. */
+/* Messages that matched an earlier filter may still be pending. Only the pull's deny header stops them. */
 static bool may_pull(struct judge *j, const struct message *m)
 {
     struct targets_check *c = j->check;
     if (!permissions_have_subscribe_deny(c->permissions) || c->leaf_subject.len > 0)
         return true;
-    if (!is_reply_checked(j, m->reply))
-        return receiver_obeys_deny_header(j) && find_consumer(j, j->call->rest)
+    if (!do_deny_lists_apply_to_reply(j, m->reply))
+        return does_stream_obey_deny_header(j) && find_consumer(j, j->call->rest)
                    ? may_consume(j, "pull from", &j->consumer, NEEDS_INBOX)
-                   : filter_avoids_denied(j, "pull from", SLICE_EMPTY, NEEDS_INBOX);
+                   : check_filter_against_deny_list(j, "pull from", SLICE_EMPTY, NEEDS_INBOX);
     return j->catalog == NULL ||
            !receivers_include_older_server(c->delivery, c->principal->account, m->subject) ||
-           !find_consumer(j, j->call->rest) || cannot_discard_denied(j, &j->consumer);
+           !find_consumer(j, j->call->rest) || consumer_preserves_denied_messages(j, &j->consumer);
 }
 
 /* Returns whether the user may send the call through a service import. */
@@ -504,7 +512,7 @@ static bool may_import(const struct targets_check *c, slice call)
 
 /* "+NXT" needs the permission to pull. A leaf node names the API of this server by its domain, and a consumer
  * that is not here may be in any domain or account. */
-static bool may_pull_by_ack(struct judge *j)
+static bool may_pull_with_next_ack(struct judge *j)
 {
     struct targets_check *c = j->check;
     const slice stream = j->call->stream, name = j->call->rest;
@@ -515,7 +523,7 @@ static bool may_pull_by_ack(struct judge *j)
     if (!allowed) {
         const bool is_here = find_consumer(j, name);
         allowed = ((!is_here || c->leaf_subject.len > 0) &&
-                   permissions_allow_some_domain_api(c->permissions, codec_out_slice(&far))) ||
+                   permissions_allow_api_of_some_domain(c->permissions, codec_out_slice(&far))) ||
                   (!is_here && may_import(c, pull));
     }
     return allowed || targets_refuse(c, "+NXT for", name,
@@ -526,7 +534,7 @@ static bool allows_for_consumer(void *judge, const struct effect *e)
 {
     struct judge *j = judge;
     j->wanted = e;
-    const bool is_added = consumer_effects(&j->consumer, is_new, j);
+    const bool is_added = consumer_for_each_effect(&j->consumer, is_new, j);
     j->adds |= is_added;
     j->adds_outlet |=
         is_added && (e->kind != EFFECT_DELIVER || !reaches_only_connections(j, e->subject, false));
@@ -544,22 +552,25 @@ static bool may_configure_consumer(struct judge *j, const struct consumer_config
     /* The API gives the consumer of a mirror or source another name. */
     const bool exists = find_consumer(j, c->sourcing ? SLICE_EMPTY : name),
                is_unseen = name.len > 0 && (j->catalog == NULL || c->sourcing);
-    const bool allowed = consumer_effects(c, allows_for_consumer, j);
+    const bool allowed = consumer_for_each_effect(c, allows_for_consumer, j);
     if (!allowed || !permissions_have_subscribe_deny(p))
         return allowed;
-    /* A KV watcher delivers to the user's inbox, and has no explicit acks, and so no dead letters or keys. */
+    /* A KV watcher delivers to the user's inbox. Without explicit acks it has no dead letters or ordering. */
     const bool is_watcher =
         c->ack_policy != CONSUMER_ACK_EXPLICIT && reaches_only_connections(j, c->deliver_subject, false);
     if (!is_watcher && (!exists || j->adds || !consumer_config_same_filters(c, &j->consumer)) &&
         !may_consume(j, "consumer of", c, NEEDS_FILTER))
         return false;
     if (!is_watcher && !only_creates && (exists || is_unseen) && (j->adds_outlet || c->sourcing) &&
-        !filter_avoids_denied(j, "update of a consumer of", SLICE_EMPTY,
-                              "delete the consumer, and send the request with the action \"create\""))
+        !check_filter_against_deny_list(
+            j, "update of a consumer of", SLICE_EMPTY,
+            "delete the consumer, and send the request with the action \"create\""))
         return false;
     /* A user who cannot receive on the deliver subject creates the consumer for others. */
-    return !receivers_have_older_member(j->check->delivery) || !codec_subject_is_valid(c->deliver_subject) ||
-           !permissions_receive(p, c->deliver_subject, c->deliver_group) || cannot_discard_denied(j, c);
+    return !receivers_has_peer_without_survey_support(j->check->delivery) ||
+           !codec_subject_is_valid(c->deliver_subject) ||
+           !permissions_receive(p, c->deliver_subject, c->deliver_group) ||
+           consumer_preserves_denied_messages(j, c);
 }
 
 /* ---- requests ---- */
@@ -627,7 +638,7 @@ static bool may_restore(const struct judge *j, slice subject)
 }
 
 /* Returns whether the user may give the stream this configuration. An update that changes an effect
- * (config/effects.h) can expose the stored messages, or hide that the stream has them. */
+ * (config/effects.h) can expose stored messages, or hide their subjects from later checks. */
 static bool may_configure_stream(struct judge *j, struct stream_config *next, slice subject)
 {
     static const char *const reads[] = {
@@ -645,26 +656,28 @@ static bool may_configure_stream(struct judge *j, struct stream_config *next, sl
         return true;
     /* A backup can bring consumers that deliver to the user. */
     j->is_blind = kind != TARGETS_CALL_RESTORE && c->reads == TARGETS_DEFAULT && !j->administers &&
-                  !may_send_any_request(j, reads, j->call->stream);
-    (void)stream_effects(next, note_output, j); /* note_output always returns true. */
+                  !may_call_any_api_for_stream(j, reads, j->call->stream);
+    (void)stream_for_each_effect(next, record_stream_output_effect,
+                                 j); /* record_stream_output_effect always returns true. */
     if (j->renames && j->opened.len > 0)
         j->opened = SLICE_LIT(">");
-    return (kind != TARGETS_CALL_RESTORE || may_restore(j, subject)) && stream_effects(next, allows, j) &&
+    return (kind != TARGETS_CALL_RESTORE || may_restore(j, subject)) &&
+           stream_for_each_effect(next, allows, j) &&
            (kind != TARGETS_CALL_UPDATE || is_same ||
-            filter_avoids_denied(j, "change of the subjects, origins or destinations of", SLICE_EMPTY,
-                                 NEEDS_USER));
+            check_filter_against_deny_list(j, "change of the subjects, origins or destinations of",
+                                           SLICE_EMPTY, NEEDS_USER));
 }
 
-static bool allows_body(struct judge *j, union request_body *b, const struct message *m)
+static bool authorize_request_body(struct judge *j, union request_body *b, const struct message *m)
 {
     switch (j->call->kind) {
     case TARGETS_CALL_CONSUMER:
         return may_configure_consumer(j, &b->consumer.config, b->consumer.action == ACTION_CREATE);
     case TARGETS_CALL_DIRECT_GET:
-        return !b->get.no_hdr ||
-               filter_avoids_denied(j, "no_hdr for", j->call->rest, NEEDS_FILTER " in the request's subject");
+        return !b->get.no_hdr || check_filter_against_deny_list(j, "no_hdr for", j->call->rest,
+                                                                NEEDS_FILTER " in the request's subject");
     case TARGETS_CALL_SNAPSHOT:
-        return filter_avoids_denied(j, "backup of", SLICE_EMPTY, NEEDS_USER) &&
+        return check_filter_against_deny_list(j, "backup of", SLICE_EMPTY, NEEDS_USER) &&
                (b->snapshot.deliver_subject.len == 0 || /* A backup lease delivers nothing. */
                 allows(j, &(struct effect){.kind = EFFECT_DELIVER,
                                            .setting = "deliver_subject",
@@ -675,20 +688,20 @@ static bool allows_body(struct judge *j, union request_body *b, const struct mes
     }
 }
 
-static bool allows_request(struct judge *j, const struct message *m)
+static bool authorize_api_request(struct judge *j, const struct message *m)
 {
     struct targets_check *c = j->check;
     const enum targets_call_kind kind = j->call->kind;
     const bool is_strict = c->targets == TARGETS_STRICT || c->reads == TARGETS_STRICT,
                is_get = kind == TARGETS_CALL_GET || kind == TARGETS_CALL_DIRECT_GET;
-    /* The system account carries the requests of other accounts, which were judged where they entered. */
+    /* Other accounts' requests in the system account were authorized before their import. */
     if ((!is_strict && c->principal->account->system) ||
         (kind >= TARGETS_CALL_DIRECT_GET && c->reads == TARGETS_UNCHECKED))
         return true;
     if (kind == TARGETS_CALL_PULL || kind == TARGETS_CALL_NEXT)
-        return (kind == TARGETS_CALL_PULL || may_pull_by_ack(j)) && may_pull(j, m);
-    if (is_get && !is_reply_checked(j, m->reply) &&
-        !filter_avoids_denied(j, "get from", j->call->rest, NEEDS_INBOX))
+        return (kind == TARGETS_CALL_PULL || may_pull_with_next_ack(j)) && may_pull(j, m);
+    if (is_get && !do_deny_lists_apply_to_reply(j, m->reply) &&
+        !check_filter_against_deny_list(j, "get from", j->call->rest, NEEDS_INBOX))
         return false;
     if (kind == TARGETS_CALL_GET || (is_get && m->data.len == 0))
         return true;
@@ -699,21 +712,21 @@ static bool allows_request(struct judge *j, const struct message *m)
         read_body(kind, m->data, &body, c->referral != NULL ? &c->referral->reading : NULL, &why);
     const bool is_no_request = j->call->is_uncertain && !is_strict && why.error == JS_ERR_INVALID_JSON &&
                                memchr(m->data.ptr, '{', m->data.len) == NULL;
-    const bool allowed = is_read ? allows_body(j, &body, m)
+    const bool allowed = is_read ? authorize_request_body(j, &body, m)
                                  : is_no_request || targets_refuse(c, "request", m->subject,
                                                                    "its body cannot be read: %s", why.text);
     js_document_free(tables[kind], &body);
     return allowed;
 }
 
-/* A request that names a stream which the catalog lacks first waits, because the catalog may lag. If the
- * stream is the request's own, the client then gets "stream not found", on which programs create it. */
+/* Delays a request that names a stream missing from the catalog, which may lag. If the request's own stream
+ * stays missing, the client gets "stream not found", so that it can create the stream. */
 static void handle_missing_stream(struct judge *j)
 {
     struct targets_check *c = j->check;
     const atomic_bool *is_current = c->delivery->host->catalog_is_current;
     const enum targets_call_kind kind = j->call->kind;
-    if (!catalog_has_account(j->catalog, j->account) || catalog_has_unrecovered(j->catalog))
+    if (!catalog_has_account(j->catalog, j->account) || catalog_has_unrecovered_streams(j->catalog))
         return;
     c->must_wait |=
         c->can_wait && is_current != NULL && (c->waited < CATALOG_LAG_NS || !atomic_load(is_current));
@@ -730,7 +743,7 @@ bool js_guard_request(struct targets_check *c, const struct targets_call *call, 
                       .call = call,
                       .catalog = call->is_local ? atomic_load(&c->delivery->host->catalog) : NULL,
                       .account = c->principal->account->name};
-    const bool allowed = allows_request(&j, m);
+    const bool allowed = authorize_api_request(&j, m);
     if (!allowed && j.misses_stream)
         handle_missing_stream(&j);
     stream_config_free(&j.present);

@@ -12,12 +12,12 @@
 #include "delivery/targets.h"
 
 /* Implements delivery_host.judge_request. Returns whether the user may cause each effect that the request
- * adds, and whether the request keeps clear of the stored subjects that the user is denied. Otherwise, and if
- * the body cannot be read, it writes the refusal. It leaves what it has read in the check's referral. */
+ * adds, and the request reads no stored subject that the user is denied. If not, or if the body is invalid,
+ * it writes the refusal. It stores the parsed body in the check's `referral`. */
 bool js_guard_request(struct targets_check *, const struct targets_call *, const struct message *);
 
-/* Reads a request that js_guard_request has not read, because its publisher has no permissions or their
- * checks are off. The request creates a consumer, or creates or updates a stream. */
+/* Parses a request that js_guard_request has skipped, because its publisher is unrestricted or the checks are
+ * off. The request creates a consumer, or creates or updates a stream. */
 void js_guard_parse_request(enum targets_call_kind, slice body, struct targets_reading *);
 
 /* Implements delivery_host.captures: returns whether a stream would store a reply on the pattern. */

@@ -39,8 +39,8 @@ static bool all_mapped(struct account *a, slice subject, bool (*fn)(void *ctx, s
 
 /* ---- permissions ---- */
 
-/* How a publisher's permissions judge the deliver subjects of the consumers in its backup. A record without
- * the member, as from an earlier release, leaves them unchecked. */
+/* How the deliver subjects of a backup's consumers are checked against the publisher's permissions. If the
+ * JSON member "delivers" is missing, as in earlier releases, they are not checked. */
 enum { DELIVERS_ANYWHERE, DELIVERS_UNLESS_DENIED, DELIVERS_BY_LISTS };
 struct publisher {
     void *memory;
@@ -179,8 +179,8 @@ static const struct codec_json_field redrive_rows[] = {
 static const struct codec_json_table redrive_table =
     CODEC_JSON_TABLE("server.ConsumerRedriveRequest", struct redrive_body, redrive_rows);
 
-/* A redrive or a release needs the permission to pull from the consumer. It reads and deletes messages of a
- * stream that it names, so its publisher must be allowed both. */
+/* Returns whether the publisher may send a redrive or release request. It must be allowed to pull from the
+ * consumer, and to get and delete messages of any stream that the request names. */
 static bool may_redrive(const struct request *r)
 {
     struct redrive_body b = {};
@@ -206,7 +206,7 @@ static slice read_permissions(slice checked, uint8_t *room)
                : SLICE_EMPTY;
 }
 
-static int rule_for_deliveries(const struct request *r)
+static int restored_deliver_subject_policy(const struct request *r)
 {
     const struct delivery_publisher *p = r->publisher;
     const slice any = SLICE_LIT("*");
@@ -219,15 +219,15 @@ static int rule_for_deliveries(const struct request *r)
                : DELIVERS_BY_LISTS;
 }
 
-/* Adds the publisher's permissions to the record of a restore. Returns false if the request must be dropped:
- * a leaf node has passed it on for a user who is no administrator, and the record would end at an import. */
+/* Adds the publisher's permissions to a restore request's headers. Returns false to drop a request from a
+ * non-administrator on a leaf node that would cross an import, which loses those headers. */
 static bool screen_restore(struct request *r)
 {
     const struct permissions *p = r->publisher->permissions;
     uint8_t *room = must_malloc(codec_base64_size(CHECKED_MAX, CODEC_BASE64_STD));
     const slice recorded = checked_before(r), before = read_permissions(recorded, room),
                 own = p == NULL ? SLICE_LIT("{\"publish\":{}}") : permissions_json(p);
-    const int delivers = rule_for_deliveries(r);
+    const int delivers = restored_deliver_subject_policy(r);
     const bool loses_record = contains(before, "{\"delivers\":2,") &&
                               targets_go_to_other_account(account_share(r->account), r->m->subject);
     SCOPED_OUT list = js_format("[{\"delivers\":%d,%.*s%c%.*s", delivers, LOG_SLICE(slice_from(own, 1)),
@@ -259,7 +259,7 @@ bool js_needs_screen(slice subject)
 
 /* Returns whether a client's pull goes to another server of the cluster or supercluster, and stays in its
  * account. */
-static bool leaves_server(const struct request *r)
+static bool is_pull_for_remote_server(const struct request *r)
 {
     const unsigned links = atomic_load_explicit(&r->delivery->host->link_kinds, memory_order_relaxed);
     if ((links & (1u << DELIVERY_ROUTE | 1u << DELIVERY_GATEWAY)) == 0 || r->from->from != FROM_CLIENT ||
@@ -278,14 +278,14 @@ static bool leaves_server(const struct request *r)
 bool js_screen_deny_list_fits_header(const struct permissions *p)
 {
     struct codec_out no_room = codec_out_on(NULL, 0);
-    permissions_put_denied(p, SLICE_EMPTY, &no_room);
+    permissions_write_subscribe_denies(p, SLICE_EMPTY, &no_room);
     return no_room.len <= DENIALS_MAX;
 }
 
 static void add_deny_entries_header(struct request *r)
 {
     SCOPED_OUT entries = MUST_OUT;
-    permissions_put_denied(r->publisher->permissions, SLICE_EMPTY, &entries);
+    permissions_write_subscribe_denies(r->publisher->permissions, SLICE_EMPTY, &entries);
     slice rest = codec_out_slice(&entries);
     while (rest.len > 0) {
         const uint8_t *end = memchr(rest.ptr + 1, ' ', rest.len - 1);
@@ -295,20 +295,20 @@ static void add_deny_entries_header(struct request *r)
     }
 }
 
-/* A pull gets its publisher's deny entries if it asks for the list of unfinished messages, or for messages
- * that the entries may withhold. */
-static void screen_pull(struct request *r)
+/* Adds the publisher's deny entries to a pull's headers, if the pull requests the list of unfinished
+ * messages, or messages that the entries may cover. */
+static void add_worker_and_deny_headers_to_pull(struct request *r)
 {
     const struct delivery_publisher *p = r->publisher;
     const struct imports *imports = r->delivery->host->imports;
     char worker[UNFINISHED_WORKER_MAX];
     slice level;
-    if (leaves_server(r) && codec_headers_value_is_valid(imports->server_name))
+    if (is_pull_for_remote_server(r) && codec_headers_value_is_valid(imports->server_name))
         mark(r, UNFINISHED_WORKER_HEADER,
              unfinished_worker_text(worker, r->from->client->cid, imports->server_name, imports->server_id));
     if (!permissions_have_subscribe_deny(p->permissions))
         return;
-    const bool has_data = permissions_deny_user_subjects(p->permissions),
+    const bool has_data = permissions_deny_application_subjects(p->permissions),
                may_be_stored = !slice_starts(r->m->reply, SLICE_LIT("_INBOX"));
     if ((codec_headers_get_unchecked(r->m->hdr, SLICE_LIT(UNFINISHED_LEVEL_HEADER), &level) &&
          slice_eq_str(level, UNFINISHED_LEVEL)) ||
@@ -318,18 +318,18 @@ static void screen_pull(struct request *r)
         mark(r, UNFINISHED_DENIED_HEADER, SLICE_LIT("$MQTT.>"));
 }
 
-/* A get carries the deny entries if a stream may store its reply, or the reply will not show the subject. */
-static void screen_get(struct request *r)
+/* Adds the deny entries to a get if a stream may store the reply, or the reply will omit the subject. */
+static void add_deny_headers_to_get(struct request *r)
 {
     const struct targets_reading *read = parsed_request_of(r);
     if ((!slice_starts(r->m->reply, SLICE_LIT("_INBOX")) || (read != NULL && read->is_bare)) &&
-        permissions_deny_user_subjects(r->publisher->permissions) &&
+        permissions_deny_application_subjects(r->publisher->permissions) &&
         js_screen_deny_list_fits_header(r->publisher->permissions))
         add_deny_entries_header(r);
 }
 
 /* Adds headers with the publisher's permissions to the request. Returns false if it must be dropped. */
-static bool screen_api_request(struct request *r)
+static bool add_permission_headers_to_request(struct request *r)
 {
 #define IS(name) slice_starts(r->call, SLICE_LIT(name))
     const bool pulls = r->call.len == 0 || IS(".CONSUMER.MSG.NEXT."),
@@ -337,11 +337,11 @@ static bool screen_api_request(struct request *r)
     if ((pulls || creates) && permissions_have_grants(r->publisher->permissions))
         mark(r, GRANTS_HEADER, SLICE_LIT("true"));
     if (pulls)
-        screen_pull(r);
+        add_worker_and_deny_headers_to_pull(r);
     else if (creates || IS(".STREAM.CREATE.") || IS(".STREAM.UPDATE."))
         screen_settings(r, creates ? TARGETS_CALL_CONSUMER : TARGETS_CALL_CREATE);
     else if (r->publisher->hides_stored && (IS(".DIRECT.GET.") || IS(".STREAM.MSG.GET.")))
-        screen_get(r);
+        add_deny_headers_to_get(r);
     else if (IS(".CONSUMER.REDRIVE.") || IS(".CONSUMER.RELEASE."))
         return may_redrive(r);
     return !IS(".STREAM.RESTORE.") || screen_restore(r);
@@ -359,7 +359,7 @@ bool js_screen(struct delivery *d, struct origin *from, struct account *a, const
         (call.len == 0 && !(targets_ack_is_pull(m->data) && slice_starts(m->subject, SLICE_LIT("$JS.ACK.")))))
         return false;
     struct request r = {d, from, a, m, p, call, {.grow = array_grow_out}};
-    const bool passes = screen_api_request(&r), is_marked = r.hdr.len > 0;
+    const bool passes = add_permission_headers_to_request(&r), is_marked = r.hdr.len > 0;
     if (passes && is_marked)
         *takers = publish_with_added_headers(&r);
     free(r.hdr.ptr);
@@ -440,7 +440,7 @@ bool js_screen_allows_restore(slice requester, struct delivery *d, struct accoun
     for (slice publisher; allowed && (e = codec_json_next(&json, &token)) == CODEC_JSON_OBJECT &&
                           codec_json_skip(&json, e, &token, &publisher);)
         allowed = allows_restored_consumer(d, a, publisher, c, f);
-    /* Without a record of permissions, a consumer may only deliver. A broken record allows nothing. */
+    /* If the request lists no permissions, only deliveries are allowed. An invalid list allows nothing. */
     if (allowed && e != CODEC_JSON_ARRAY_END && (to.len > 0 || list.len > 0))
         allowed = refuse(f, to, value);
     free(room);

@@ -56,7 +56,7 @@ static bool check_consumer_settings(struct js_call *call, const struct stream_co
 }
 
 /* Copies the midge.* settings that the request omits from the existing stream of that name, if any. */
-static bool keep_settings(struct js_call *call, struct stream_config *next)
+static bool keep_omitted_midge_settings(struct js_call *call, struct stream_config *next)
 {
     const struct catalog_stream *s = call_stream(call);
     struct stream_config view = *next, copy;
@@ -86,8 +86,8 @@ static enum catalog_verdict create_in_catalog(struct js_call *call, struct catal
         js_fail(&call->failure, JS_ERR_STREAM_MISMATCH);
     else if (js_name_has_separator(call->stream))
         js_fail(&call->failure, JS_ERR_STREAM_NAME_CONTAINS_PATH_SEPARATORS);
-    else if ((catalog_stream(a, call->stream) != NULL || call_may_create(call)) &&
-             keep_settings(call, &d->config) && check_consumer_settings(call, &d->config))
+    else if ((catalog_stream(a, call->stream) != NULL || call_has_memory_to_create(call)) &&
+             keep_omitted_midge_settings(call, &d->config) && check_consumer_settings(call, &d->config))
         return catalog_stream_create(a, &d->config, d->pedantic, call->now, s, &call->failure);
     return CATALOG_REFUSED;
 }
@@ -143,8 +143,9 @@ void start_stream_update(struct js_call *call)
     if (d == NULL)
         return;
     /* An invalid configuration is reported before a name mismatch or a missing stream. */
-    const struct stream_rules rules = catalog_stream_rules(a, &d->config, d->pedantic);
-    if (!keep_settings(call, &d->config) || !stream_config_check(&d->config, &rules, &call->failure)) {
+    const struct stream_rules rules = catalog_stream_validation_rules(a, &d->config, d->pedantic);
+    if (!keep_omitted_midge_settings(call, &d->config) ||
+        !stream_config_check(&d->config, &rules, &call->failure)) {
         call_refuse(call);
         return;
     }

@@ -180,7 +180,7 @@ void start_stream_restore(struct js_call *call)
     if (b == NULL)
         return;
     uint64_t bytes = announced_bytes(b->state); /* The catalog takes the body's memory, and may free it. */
-    struct catalog_stream *s = call_may_create(call) ? reserve(call, a, &b->config) : NULL;
+    struct catalog_stream *s = call_has_memory_to_create(call) ? reserve(call, a, &b->config) : NULL;
     struct stream_config copy;
     if (s == NULL) {
         call_refuse(call);

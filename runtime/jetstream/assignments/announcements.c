@@ -56,8 +56,8 @@ bool announcements_have_stream(const struct announcements *all, slice account, s
     return false;
 }
 
-bool announcements_have_silent_holder(const struct announcements *all, slice account, slice stream,
-                                      bool (*is_silent)(void *ctx, slice id), void *ctx)
+bool announcements_is_stream_on_silent_server(const struct announcements *all, slice account, slice stream,
+                                              bool (*is_silent)(void *ctx, slice id), void *ctx)
 {
     for (size_t i = 0; i < ANNOUNCEMENTS_MAX; i++) {
         slice body = buf_view(&all->latest[i].body);

@@ -26,8 +26,8 @@ void announcements_note(struct announcements *, slice body, int64_t now);
 bool announcements_have_stream(const struct announcements *, slice account, slice stream, int64_t now);
 /* Returns whether a server has announced this stream and has then fallen silent. `is_silent` gets the
  * server's ID. */
-bool announcements_have_silent_holder(const struct announcements *, slice account, slice stream,
-                                      bool (*is_silent)(void *ctx, slice id), void *ctx);
+bool announcements_is_stream_on_silent_server(const struct announcements *, slice account, slice stream,
+                                              bool (*is_silent)(void *ctx, slice id), void *ctx);
 /* Returns whether the server of that name has an unexpired announcement. */
 bool announcements_have_server(const struct announcements *, slice server, int64_t now);
 void announcements_free(struct announcements *);

@@ -110,7 +110,7 @@ static enum store_rc apply_to_stream(const struct pass *p, const struct asset_st
 
 /* Only a server can apply the log of a tiered stream. Returns false with a message if one has entries left.
  */
-static bool check_tiers(struct store_change *c, struct meta_engine *table)
+static bool check_tiered_logs_are_applied(struct store_change *c, struct meta_engine *table)
 {
     for (struct meta_walk w = {.table = table}; meta_walk_next(&w);) {
         const struct asset_stream *s = w.stream;
@@ -142,7 +142,7 @@ bool apply_logs(struct store_change *c, void (*warn)(void *ctx, const char *line
     enum store_rc rc = root_replay_groups(c->root, c->found.owner.system_account);
     if (rc == STORE_OK)
         rc = read_table(&p, table);
-    const bool may_apply = rc == STORE_OK && check_tiers(c, table);
+    const bool may_apply = rc == STORE_OK && check_tiered_logs_are_applied(c, table);
     for (struct meta_walk w = {.table = table}; may_apply && rc == STORE_OK && meta_walk_next(&w);)
         rc = apply_to_stream(&p, w.stream);
     meta_engine_free(table);

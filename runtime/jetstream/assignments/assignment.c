@@ -381,7 +381,8 @@ void meta_snapshot_stream(struct meta_snapshot *s, const struct stream_assignmen
     codec_json_raw(&s->w, a->stream);
     put_group(&s->w, &a->group, a->has_group);
     codec_json_put_string(&s->w, "sync", a->sync);
-    /* The backup's server may learn of the stream only from this snapshot, and must not create it empty. */
+    /* The server that receives the backup may know the stream only from this snapshot, and must wait for it.
+     */
     if (a->restore_state.len > 0 || a->had_restore_state) {
         codec_json_key(&s->w, SLICE_LIT("midge_restore"));
         codec_json_raw(&s->w, SLICE_LIT("true"));
@@ -543,7 +544,8 @@ bool meta_snapshot_read(slice block, const struct meta_snapshot_reader *to, stru
 }
 
 /* A mirror or source finds its own position, and a memory consumer is meant to forget its state. */
-slice consumer_assignment_lost_state(const struct consumer_assignment *a, const struct stream_config *stream)
+slice consumer_assignment_state_after_loss(const struct consumer_assignment *a,
+                                           const struct stream_config *stream)
 {
     const struct consumer_config *c = &a->config;
     bool waits = c->durable_name.len > 0 && !c->mem_storage && !c->sourcing && !c->direct &&

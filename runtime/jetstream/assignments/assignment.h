@@ -184,6 +184,6 @@ bool meta_snapshot_read(slice block, const struct meta_snapshot_reader *, struct
 
 /* Returns the initial state for a consumer that has lost all its replicas, which makes it wait for a reset.
  * It is empty if the consumer may just start again, as it may if its messages are lost too. */
-slice consumer_assignment_lost_state(const struct consumer_assignment *, const struct stream_config *);
+slice consumer_assignment_state_after_loss(const struct consumer_assignment *, const struct stream_config *);
 
 #endif

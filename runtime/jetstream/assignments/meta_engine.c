@@ -109,7 +109,7 @@ void meta_node_drop_stream(struct names *accounts, struct stream_node *s)
     free(a);
 }
 
-/* Updates the reason why a stream or consumer is stopped. The first reason stays until it is removed. */
+/* Keeps the first reason why a stream or consumer is stopped, and clears it when `there` is false. */
 static void update_stop_reason(char **stopped, bool there, const char *unsupported)
 {
     if (!there) {

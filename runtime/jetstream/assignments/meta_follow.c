@@ -120,7 +120,7 @@ static enum meta_op mark_consumer_state_lost(struct consumer_assignment *a,
                                              const struct stream_assignment *stream,
                                              const struct group_builder *d)
 {
-    a->state = d->peers.count == 0 ? consumer_assignment_lost_state(a, &stream->config) : SLICE_EMPTY;
+    a->state = d->peers.count == 0 ? consumer_assignment_state_after_loss(a, &stream->config) : SLICE_EMPTY;
     return a->state.len > 0 ? META_ASSIGN_CONSUMER_COMPRESSED : META_ASSIGN_CONSUMER;
 }
 

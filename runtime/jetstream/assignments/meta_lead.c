@@ -67,8 +67,8 @@ static bool propose(struct meta_lead *l, struct codec_out *entry, size_t json, s
     return ok;
 }
 
-/* A replica on a Go server drops an interest stream's messages while their consumers have not reached it, or
- * have left it. With a retention in `origin` it applies limits retention until the reconfiguration ends. */
+/* Keeps limits retention in force during a reconfiguration, by setting the retention in `origin`. A Go server
+ * would otherwise drop an interest stream's messages while their consumers are being moved. */
 static void hold_interest(struct stream_assignment *a)
 {
     struct group_desired *d = &a->group.desired;
@@ -351,9 +351,8 @@ static struct consumer_assignment consumer_assignment_for(const struct meta_requ
                                         .has_group = true};
 }
 
-/* Returns whether a consumer may get midge.backoff. A Go server would ignore it.
- * A member that has not reported since this server's start is assumed to
- * know it, so that an outage does not prevent new consumers. */
+/* Returns whether all members support midge.backoff, which a Go server would ignore. A member that has not
+ * reported since this server's start is assumed to, so that an outage does not prevent new consumers. */
 static bool all_support_backoff(const struct placement_state *s)
 {
     for (size_t i = 0; i < s->count; i++) {

@@ -54,7 +54,8 @@ struct meta_request {
     slice subject, reply;
     int64_t now; /* ns of the Unix epoch */
     slice home;  /* a cluster to try before the client's, or empty */
-    /* A provisional refusal (js_failure) makes the request wait instead of trying a worse cluster. */
+    /* If placement fails on possibly outdated reports, the request waits instead of trying another cluster.
+     */
     bool may_wait;
 };
 
@@ -100,17 +101,17 @@ bool meta_lead_move_stream(struct meta_lead *, const struct meta_request *, slic
  * With `wait`, the server stays until the others have the data. */
 bool meta_lead_replace_peer(struct meta_lead *, const struct meta_request *, slice stream, slice consumer,
                             slice peer, bool wait, struct js_failure *);
-/* Reassigns all that a server runs, as far as other servers have room. Without `wait` the server has left
- * the meta group; with `wait` it is being drained. A file stream that has no other copy keeps its assignment,
- * and *awaits* that server. */
+/* Reassigns a server's streams and consumers, as far as other servers have room. Without `wait` the server
+ * has left the meta group; with `wait` it is being drained. A file stream that has no other copy stays
+ * assigned to that server. */
 bool meta_lead_leave_server(struct meta_lead *, slice peer, bool wait, int64_t now, struct js_failure *);
 /* Works like meta_lead_leave_server without `wait`, but streams without another copy begin again, empty. */
-bool meta_lead_give_up_server(struct meta_lead *, slice peer, int64_t now, struct js_failure *);
-/* Returns whether the stream awaits servers that have left the meta group. */
-bool meta_lead_awaits_removed(struct meta_lead *, const struct stream_assignment *);
+bool meta_lead_abandon_server_data(struct meta_lead *, slice peer, int64_t now, struct js_failure *);
+/* Returns whether the stream's only copies are on servers that have left the meta group. */
+bool meta_lead_stream_awaits_removed_server(struct meta_lead *, const struct stream_assignment *);
 /* Assigns a stream whose only copies are on removed servers to other servers, where it begins empty. */
-bool meta_lead_restart_empty(struct meta_lead *, const struct stream_assignment *, int64_t now,
-                             struct js_failure *);
+bool meta_lead_recreate_stream_empty(struct meta_lead *, const struct stream_assignment *, int64_t now,
+                                     struct js_failure *);
 /* Checks what meta_lead_leave_server would do, without proposing anything. Fails with JS_ERR_PEER_REMAP and a
  * list of names if a stream or durable consumer would lose its only replica or, with `wait`, if a stream
  * would get no replacement. */

@@ -131,7 +131,7 @@ static bool can_hand_over_ephemeral(const struct meta_lead *l, const struct asse
 
 /* Returns whether a file stream has all its copies on servers that have left the cluster. It then keeps its
  * assignment, so that it stays offline until one of them returns. */
-static bool has_copies_only_on_removed(const struct meta_lead *l, const struct stream_assignment *a,
+static bool is_only_on_removed_servers(const struct meta_lead *l, const struct stream_assignment *a,
                                        const struct leaving *w)
 {
     const struct copies c = locate_replicas(&l->placement_view, &a->group, &w->ids);
@@ -147,7 +147,7 @@ static bool reassign(struct meta_lead *l, const struct stream_assignment *a, con
     const struct asset_group *g = &a->group;
     struct peer_set base = target_or_current_peers(g), stay = base, excluded = {0}, next;
     slice cluster = g->has_desired ? g->desired.cluster : g->cluster;
-    if (has_copies_only_on_removed(l, a, w) || !regroup_begin(d, g))
+    if (is_only_on_removed_servers(l, a, w) || !regroup_begin(d, g))
         return false;
     for (size_t i = 0; i < w->ids.count; i++)
         peer_set_remove(&stay, w->ids.ids[i]);
@@ -308,7 +308,7 @@ bool meta_lead_leave_server(struct meta_lead *l, slice peer, bool wait, int64_t 
     return each_stream(l, leave, &w, f);
 }
 
-bool meta_lead_give_up_server(struct meta_lead *l, slice peer, int64_t now, struct js_failure *f)
+bool meta_lead_abandon_server_data(struct meta_lead *l, slice peer, int64_t now, struct js_failure *f)
 {
     struct leaving w = {.gives_up = true, .now = now};
     peer_set_add(&w.ids, peer);
@@ -393,14 +393,14 @@ static struct peer_set peers_outside_meta_group(const struct placement_state *s,
     return out;
 }
 
-bool meta_lead_awaits_removed(struct meta_lead *l, const struct stream_assignment *a)
+bool meta_lead_stream_awaits_removed_server(struct meta_lead *l, const struct stream_assignment *a)
 {
     const struct leaving w = {.ids = peers_outside_meta_group(lead_refresh(l, false), &a->group)};
-    return has_copies_only_on_removed(l, a, &w);
+    return is_only_on_removed_servers(l, a, &w);
 }
 
-bool meta_lead_restart_empty(struct meta_lead *l, const struct stream_assignment *a, int64_t now,
-                             struct js_failure *f)
+bool meta_lead_recreate_stream_empty(struct meta_lead *l, const struct stream_assignment *a, int64_t now,
+                                     struct js_failure *f)
 {
     const struct leaving w = {
         .ids = peers_outside_meta_group(lead_refresh(l, true), &a->group), .gives_up = true, .now = now};

@@ -17,7 +17,7 @@ static bool show_stream(struct catalog_account *a, const struct stream_assignmen
     if (!stream_config_copy(&config, &s->config))
         return false;
     if (m != NULL)
-        catalog_stream_follow(m, &config);
+        catalog_stream_apply_cluster_config(m, &config);
     else
         catalog_stream_load(a, &config, created, stopped);
     return true;
@@ -37,7 +37,7 @@ static bool show_consumer(const struct catalog_account *a, const struct consumer
     if (s == NULL || !consumer_config_copy(&config, &c->config))
         return s == NULL;
     if (m != NULL)
-        catalog_consumer_follow(m, &config);
+        catalog_consumer_apply_cluster_config(m, &config);
     else if ((m = catalog_consumer_load(s, c->name, &config, created, stopped)) == NULL)
         consumer_config_free(&config);
     return m != NULL;

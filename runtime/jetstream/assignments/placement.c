@@ -170,7 +170,7 @@ static uint64_t room_of(const struct placement_member *m, enum store_kind storag
 }
 
 /* Returns whether the server has room for the stream's reservation beside those of its other streams. */
-static bool fits_reservations(const struct placement_member *m, const struct stream_config *c)
+static bool has_room_for_stream_reservation(const struct placement_member *m, const struct stream_config *c)
 {
     bool memory = c->storage == STORE_MEMORY;
     uint64_t promised = memory ? m->promised_memory : m->promised_storage;
@@ -264,7 +264,7 @@ static bool is_eligible(const struct placement_state *s, const struct placement_
     if ((uint64_t)stream_reserved_bytes(w->config) > room_of(m, w->config->storage) ||
         (w->must_fit && shortfall_of(m, w) > 0)) {
         why->storage = true;
-        why->is_provisional |= fits_reservations(m, w->config);
+        why->is_provisional |= has_room_for_stream_reservation(m, w->config);
         return false;
     }
     if (w->only == NULL && js_peer_lacks_memory(p)) {

@@ -146,8 +146,8 @@ uint64_t account_usage_room(const struct account_usage *u, unsigned tier, enum s
     return used < *limit ? *limit - used : 0;
 }
 
-bool account_usage_fits_replicas(const struct account_usage *u, unsigned from, unsigned to,
-                                 enum store_kind kind, uint64_t bytes, uint64_t assigned)
+bool account_usage_allows_replica_change(const struct account_usage *u, unsigned from, unsigned to,
+                                         enum store_kind kind, uint64_t bytes, uint64_t assigned)
 {
     assert(to > USAGE_ALL && to < USAGE_TIERS);
     const bool tiered = atomic_load(&u->tiered);
@@ -170,7 +170,7 @@ static uint64_t bytes_on_all_replicas(const struct account_usage *u, unsigned ti
     return all;
 }
 
-void account_usage_begin_round(struct account_usage *u, unsigned writers)
+void account_usage_begin_report_interval(struct account_usage *u, unsigned writers)
 {
     for (unsigned tier = 0; tier < USAGE_TIERS; tier++) {
         for (unsigned kind = 0; kind < USAGE_KINDS; kind++)
@@ -179,8 +179,8 @@ void account_usage_begin_round(struct account_usage *u, unsigned writers)
     atomic_store(&u->writers, writers);
 }
 
-bool account_usage_must_pause(const struct account_usage *u, unsigned tier, enum store_kind kind,
-                              bool is_alone)
+bool account_usage_must_pause_writes(const struct account_usage *u, unsigned tier, enum store_kind kind,
+                                     bool is_alone)
 {
     assert(tier > USAGE_ALL && tier < USAGE_TIERS);
     const unsigned writers = atomic_load_explicit(&u->writers, memory_order_relaxed);
@@ -192,11 +192,11 @@ bool account_usage_must_pause(const struct account_usage *u, unsigned tier, enum
                    began = bytes_of(&u->round_began_with[counted][kind]),
                    in_flight = bytes_of(&u->in_flight[kind]),
                    now = usage_sum(bytes_on_all_replicas(u, counted, kind), in_flight);
-    /* Each server may always add a minimum, and all minimums add up to 1/USAGE_PARTS of the limit. */
+    /* Each server may always grow by an equal part of limit / USAGE_PARTS. */
     if (now <= began || now - began < limit / USAGE_PARTS / (is_alone ? 1 : writers))
         return false;
     const uint64_t used = cluster_wide_usage(u, counted, kind), grown = now - began;
-    /* This server's share is a fraction of what would be left of the limit without its own growth. */
+    /* This server's share is the room that was free before its own growth, divided among the writers. */
     return used < limit &&
            usage_sum(times(grown, is_alone ? 1 : writers), in_flight) >= usage_sum(limit - used, grown);
 }

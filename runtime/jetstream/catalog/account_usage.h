@@ -27,8 +27,8 @@ struct account_usage {
     _Atomic int64_t limit[USAGE_TIERS][USAGE_KINDS];
     _Atomic int64_t least_limit;                  /* the smallest positive limit, or 0 */
     _Atomic int64_t max_ack_pending[USAGE_TIERS]; /* for consumers with that many replicas; 0 or less: none */
-    /* For account_usage_must_pause: the bytes of this server's streams on all replicas when the round began,
-     * and the number of servers that share what is left. */
+    /* For account_usage_must_pause_writes: the bytes of this server's streams, with all replicas, when the
+     * round of usage reports began; and the number of servers that share the free quota. */
     _Atomic int64_t round_began_with[USAGE_TIERS][USAGE_KINDS];
     atomic_uint writers;
     /* The bytes that this server's leaders have proposed and not yet stored, on all replicas. */
@@ -68,25 +68,25 @@ int64_t account_usage_limit(const struct account_usage *, enum store_kind);
  * that one may have. *limit is 0 if there is no such limit. */
 uint64_t account_usage_room(const struct account_usage *, unsigned tier, enum store_kind, uint64_t *limit);
 
-/* Returns whether a stream of `bytes` fits the limits after it has gone from one number of replicas to
- * another. `assigned` is what the tier of the new limits, or USAGE_ALL, will hold when all replicas have
- * caught up. */
-bool account_usage_fits_replicas(const struct account_usage *, unsigned from, unsigned to, enum store_kind,
-                                 uint64_t bytes, uint64_t assigned);
+/* Returns whether a stream of `bytes` stays within the limits when its replica count goes from `from` to
+ * `to`. `assigned` is the usage of the new tier, or of USAGE_ALL, once all replicas have caught up. */
+bool account_usage_allows_replica_change(const struct account_usage *, unsigned from, unsigned to,
+                                         enum store_kind, uint64_t bytes, uint64_t assigned);
 
 /* ---- shares ----
  *
  * A publish does not wait for the other servers' usage. So that they cannot each fill what is left of a
  * limit, a server adds only its share of that in one round of reports. */
 
-/* A stream reports a change of 1/USAGE_PARTS of the limit at once. A round always allows that much growth. */
+/* A stream reports a change of limit / USAGE_PARTS at once. So much growth is allowed between reports. */
 enum { USAGE_PARTS = 64 };
 
 /* [API loop] Begins a round of usage reports, in which `writers` servers may add to the usage. */
-void account_usage_begin_round(struct account_usage *, unsigned writers);
+void account_usage_begin_report_interval(struct account_usage *, unsigned writers);
 /* Returns whether this server has used its share of the limit for that tier. If it `is_alone`, its share is
  * all that is left. It returns false at the limit itself, where account_usage_check refuses. */
-bool account_usage_must_pause(const struct account_usage *, unsigned tier, enum store_kind, bool is_alone);
+bool account_usage_must_pause_writes(const struct account_usage *, unsigned tier, enum store_kind,
+                                     bool is_alone);
 
 /* Returns a + b, capped at INT64_MAX. */
 static inline uint64_t usage_sum(uint64_t a, uint64_t b)

@@ -17,13 +17,13 @@ bool catalog_has_capturing_streams(struct catalog *, slice account);
 
 /* Returns whether a stream of the account stores a subject of the pattern. A stream that records every inbox
  * does not count: one on ">", or one with a leading wildcard if the pattern begins with an underscore. */
-bool catalog_stores_replies(struct catalog *, slice account, slice pattern);
+bool catalog_would_capture_replies(struct catalog *, slice account, slice pattern);
 /* Returns whether any stream of the account stores the subject. */
 bool catalog_stores_subject(struct catalog *, slice account, slice subject);
 
-/* These count the streams that are on the disk but not open, whose subjects the catalog may lack. */
-void catalog_count_unrecovered(struct catalog *, bool is_unrecovered);
-bool catalog_has_unrecovered(struct catalog *);
+/* These count the stored streams that have not opened yet, whose subjects the catalog may lack. */
+void catalog_adjust_unrecovered_streams(struct catalog *, bool is_unrecovered);
+bool catalog_has_unrecovered_streams(struct catalog *);
 
 bool catalog_has_account(struct catalog *, slice account);
 
@@ -36,7 +36,7 @@ bool catalog_copy_stream(struct catalog *, slice account, slice stream, struct s
 bool catalog_copy_consumer(struct catalog *, slice account, slice stream, slice consumer,
                            struct consumer_config *out);
 
-/* Returns whether the stream exists, and removes the messages that its consumers have finished. */
+/* Returns whether the stream exists and has work queue or interest retention. */
 bool catalog_stream_removes_acked(struct catalog *, slice account, slice stream);
 
 #endif

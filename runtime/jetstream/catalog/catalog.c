@@ -99,7 +99,7 @@ bool catalog_has_capturing_streams(struct catalog *m, slice account)
     return found;
 }
 
-bool catalog_stores_replies(struct catalog *m, slice account, slice pattern)
+bool catalog_would_capture_replies(struct catalog *m, slice account, slice pattern)
 {
     pthread_mutex_lock(&m->lock);
     const struct catalog_account *a = catalog_account(m, account);
@@ -120,7 +120,7 @@ bool catalog_stores_subject(struct catalog *m, slice account, slice subject)
     return stores;
 }
 
-void catalog_count_unrecovered(struct catalog *m, bool is_unrecovered)
+void catalog_adjust_unrecovered_streams(struct catalog *m, bool is_unrecovered)
 {
     if (is_unrecovered)
         atomic_fetch_add(&m->unrecovered, 1);
@@ -128,7 +128,7 @@ void catalog_count_unrecovered(struct catalog *m, bool is_unrecovered)
         atomic_fetch_sub(&m->unrecovered, 1);
 }
 
-bool catalog_has_unrecovered(struct catalog *m)
+bool catalog_has_unrecovered_streams(struct catalog *m)
 {
     return atomic_load(&m->unrecovered) > 0;
 }

@@ -9,7 +9,7 @@
  * order.
  *
  * In a cluster the meta leader's catalog decides. The results reach every server's catalog through the log
- * (catalog_stream_follow).
+ * (catalog_stream_apply_cluster_config).
  *
  * The catalog belongs to the API loop. A pointer to an account, stream or consumer is valid until that is
  * dropped, and a configuration's contents until it is changed. Maps are sorted by the bytes of the names.
@@ -133,8 +133,8 @@ struct catalog_totals catalog_account_totals(const struct catalog_account *, int
 struct catalog_stream *catalog_stream(const struct catalog_account *, slice name);
 
 /* Returns the context in which stream_config_check validates a configuration of this account. */
-struct stream_rules catalog_stream_rules(const struct catalog_account *, const struct stream_config *,
-                                         bool pedantic);
+struct stream_rules catalog_stream_validation_rules(const struct catalog_account *,
+                                                    const struct stream_config *, bool pedantic);
 
 enum catalog_verdict {
     CATALOG_REFUSED, /* the failure says why; the caller keeps the configuration */
@@ -163,7 +163,7 @@ void catalog_stream_revert(struct catalog_stream *, uint64_t revision, struct st
 /* Removes and frees the stream with its consumers. */
 void catalog_stream_drop(struct catalog_stream *);
 /* Takes a configuration that the cluster has decided, without validation. */
-void catalog_stream_follow(struct catalog_stream *, struct stream_config *);
+void catalog_stream_apply_cluster_config(struct catalog_stream *, struct stream_config *);
 
 /* Adds a stream from disk or from the cluster, without validation, and takes its configuration. `offline`
  * is copied and may be NULL. Returns NULL, without taking the configuration, if the name exists or an
@@ -189,12 +189,13 @@ void catalog_consumer_revert(struct catalog_consumer *, uint64_t revision, struc
 /* Sets the end of the pause, or clears it with STORE_TIME_NONE. *old receives the previous configuration,
  * as in an update. Returns false, with no change, on allocation failure. */
 bool catalog_consumer_pause(struct catalog_consumer *, int64_t until, struct consumer_config *old);
-/* These three work like catalog_stream_drop, catalog_stream_follow and catalog_stream_load, for a consumer.
+/* These three work like catalog_stream_drop, catalog_stream_apply_cluster_config and catalog_stream_load, for
+ * a consumer.
  */
 void catalog_consumer_drop(struct catalog_consumer *);
-/* The `offline` text of a consumer that a new creation tries to open again, with its state. */
+/* The `offline` reason of an unreadable consumer. Creating it again retries opening its state. */
 #define CONSUMER_UNREADABLE_TEXT "its files could not be read; the server's log says why"
-void catalog_consumer_follow(struct catalog_consumer *, struct consumer_config *);
+void catalog_consumer_apply_cluster_config(struct catalog_consumer *, struct consumer_config *);
 struct catalog_consumer *catalog_consumer_load(struct catalog_stream *, slice name, struct consumer_config *,
                                                int64_t created, const char *offline);
 
@@ -202,15 +203,15 @@ struct catalog_consumer *catalog_consumer_load(struct catalog_stream *, slice na
 bool catalog_consumer_is_public(const struct catalog_consumer *);
 /* Returns whether the consumer counts against max_consumers: it is public, or its metadata has
  * JS_COUNTED_KEY. */
-bool catalog_consumer_is_counted(const struct catalog_consumer *);
+bool catalog_consumer_counts_toward_limit(const struct catalog_consumer *);
 /* If the stream exceeds max_consumers, returns the newest direct consumer that counts against that limit.
  * Otherwise returns NULL. */
-struct catalog_consumer *catalog_surplus_consumer(const struct catalog_stream *);
+struct catalog_consumer *catalog_find_consumer_over_limit(const struct catalog_stream *);
 /* Returns whether a former leader of the stream must delete the consumer, because the next leader would not
  * know of it. That holds for a direct consumer that counts against max_consumers. */
-bool catalog_consumer_ends_with_lead(const struct catalog_consumer *);
+bool catalog_must_delete_consumer_on_stepdown(const struct catalog_consumer *);
 /* Returns whether the `direct` and `sourcing` consumers that are created through a leaf node count against
  * max_consumers, as those of clients do (hardening.limit_consumers, JS_COUNTED_KEY). */
-bool catalog_charges_leaf_nodes(const struct catalog_stream *);
+bool catalog_limits_leaf_node_consumers(const struct catalog_stream *);
 
 #endif

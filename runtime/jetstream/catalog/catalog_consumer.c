@@ -23,12 +23,12 @@ struct catalog_consumer *catalog_consumer_load(struct catalog_stream *s, slice n
         return NULL;
     struct catalog_consumer *c = must_calloc(1, sizeof(*c) + name.len);
     c->name = slice_make(memcpy(c + 1, slice_ptr(name), name.len), name.len);
-    catalog_count_reservation(s, -1);
+    catalog_adjust_totals_for_stream(s, -1);
     pthread_mutex_lock(&s->account->meta->lock);
     names_put(&s->consumers, c->name, c);
     c->config = *config;
     pthread_mutex_unlock(&s->account->meta->lock);
-    catalog_count_reservation(s, 1);
+    catalog_adjust_totals_for_stream(s, 1);
     c->stream = s;
     c->created = created;
     c->serial = c->revision = ++s->account->meta->serials;
@@ -39,11 +39,11 @@ struct catalog_consumer *catalog_consumer_load(struct catalog_stream *s, slice n
 
 void catalog_consumer_drop(struct catalog_consumer *c)
 {
-    catalog_count_reservation(c->stream, -1);
+    catalog_adjust_totals_for_stream(c->stream, -1);
     pthread_mutex_lock(&c->stream->account->meta->lock);
     names_take(&c->stream->consumers, c->name);
     pthread_mutex_unlock(&c->stream->account->meta->lock);
-    catalog_count_reservation(c->stream, 1);
+    catalog_adjust_totals_for_stream(c->stream, 1);
     consumer_config_free(&c->config);
     free(c->offline);
     free(c);
@@ -66,7 +66,7 @@ void catalog_consumer_revert(struct catalog_consumer *c, uint64_t revision, stru
     consumer_config_free(old);
 }
 
-void catalog_consumer_follow(struct catalog_consumer *c, struct consumer_config *config)
+void catalog_consumer_apply_cluster_config(struct catalog_consumer *c, struct consumer_config *config)
 {
     swap_config(c, config);
     consumer_config_free(config);

@@ -11,7 +11,7 @@ static bool has_counted_key(const struct consumer_config *c)
     return js_metadata_get(&c->metadata, JS_COUNTED_KEY).len > 0;
 }
 
-bool catalog_consumer_is_counted(const struct catalog_consumer *c)
+bool catalog_consumer_counts_toward_limit(const struct catalog_consumer *c)
 {
     return catalog_consumer_is_public(c) || has_counted_key(&c->config);
 }
@@ -21,7 +21,7 @@ bool catalog_consumer_is_counted(const struct catalog_consumer *c)
 static bool is_client_consumer(const struct catalog_consumer *c, bool claimed)
 {
     return !catalog_consumer_is_unreadable(c) &&
-           (claimed ? catalog_consumer_is_counted(c) : catalog_consumer_is_public(c));
+           (claimed ? catalog_consumer_counts_toward_limit(c) : catalog_consumer_is_public(c));
 }
 
 static uint64_t count_public(const struct catalog_stream *s, bool claimed)
@@ -87,7 +87,7 @@ bool catalog_check_filters(const struct catalog_stream *s, slice name, const str
     return ok;
 }
 
-/* Consumers are examined one by one only if the stream has as many as the limit, or with `counts_all`. */
+/* Checks max_consumers. It counts one by one only if the total reaches the limit, or with `counts_all`. */
 static bool check_max_consumers(const struct catalog_stream *s, int64_t max_consumers, bool counts_all,
                                 struct js_failure *f)
 {
@@ -97,7 +97,7 @@ static bool check_max_consumers(const struct catalog_stream *s, int64_t max_cons
            js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
 }
 
-struct catalog_consumer *catalog_surplus_consumer(const struct catalog_stream *s)
+struct catalog_consumer *catalog_find_consumer_over_limit(const struct catalog_stream *s)
 {
     int64_t most = consumer_limit(s, s->config.max_consumers);
     struct catalog_consumer *newest = NULL;
@@ -111,12 +111,12 @@ struct catalog_consumer *catalog_surplus_consumer(const struct catalog_stream *s
     return newest != NULL && count_public(s, true) > (uint64_t)most ? newest : NULL;
 }
 
-bool catalog_consumer_ends_with_lead(const struct catalog_consumer *c)
+bool catalog_must_delete_consumer_on_stepdown(const struct catalog_consumer *c)
 {
     return c->config.direct && has_counted_key(&c->config);
 }
 
-bool catalog_charges_leaf_nodes(const struct catalog_stream *s)
+bool catalog_limits_leaf_node_consumers(const struct catalog_stream *s)
 {
     return s->account->meta->options.limits.limit_consumers;
 }

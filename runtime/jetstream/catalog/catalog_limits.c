@@ -63,7 +63,7 @@ static size_t totals_index(int64_t replicas)
     return replicas < 1 ? 1 : replicas > JS_REPLICAS_MAX ? JS_REPLICAS_MAX : (size_t)replicas;
 }
 
-void catalog_count_reservation(const struct catalog_stream *s, int sign)
+void catalog_adjust_totals_for_stream(const struct catalog_stream *s, int sign)
 {
     struct catalog_totals *t = &s->account->sums[totals_index(s->config.num_replicas)];
     uint64_t one = (uint64_t)(int64_t)sign,
@@ -172,8 +172,8 @@ bool catalog_check_new_stream(const struct catalog_account *a, const struct stre
            check_bytes(a, limits, c, c->max_bytes, stream_reserved_bytes(c), others.bytes, f);
 }
 
-bool catalog_check_growth(const struct catalog_account *a, const struct stream_config *old,
-                          const struct stream_config *c, struct js_failure *f)
+bool catalog_check_stream_update_limits(const struct catalog_account *a, const struct stream_config *old,
+                                        const struct stream_config *c, struct js_failure *f)
 {
     const struct js_account_limits *limits = catalog_account_limits(a, c->num_replicas);
     int64_t now = c->max_bytes < 0 ? 0 : c->max_bytes, before = old->max_bytes < 0 ? 0 : old->max_bytes;

@@ -16,7 +16,7 @@ struct catalog {
     struct names accounts;     /* name -> struct catalog_account */
     uint64_t serials;          /* the last serial or revision that was issued */
     uint64_t reserved[2];      /* bytes that all accounts have reserved, indexed by enum store_kind */
-    atomic_size_t unrecovered; /* see catalog_count_unrecovered */
+    atomic_size_t unrecovered; /* see catalog_adjust_unrecovered_streams */
 };
 
 static inline struct catalog_stream *stream_at(const struct catalog_account *a, size_t i)
@@ -30,13 +30,13 @@ static inline struct catalog_consumer *consumer_at(const struct catalog_stream *
 
 /* Adds a stream with its consumers and reserved bytes to the totals (`sign` 1), or subtracts it (-1).
  * Subtract before each change of those, and add afterwards. */
-void catalog_count_reservation(const struct catalog_stream *, int sign);
+void catalog_adjust_totals_for_stream(const struct catalog_stream *, int sign);
 /* Check a new stream, or an update, against the limits of the account and the server. For an update only
  * the growth has to fit. */
 bool catalog_check_new_stream(const struct catalog_account *, const struct stream_config *,
                               struct js_failure *);
-bool catalog_check_growth(const struct catalog_account *, const struct stream_config *old,
-                          const struct stream_config *, struct js_failure *);
+bool catalog_check_stream_update_limits(const struct catalog_account *, const struct stream_config *old,
+                                        const struct stream_config *, struct js_failure *);
 
 /* Refuses a new stream or consumer name that differs only in letter case from one in `siblings`, if the file
  * system ignores case. The two would share a directory. */
@@ -52,7 +52,7 @@ bool catalog_check_consumer_size(const struct consumer_config *old, const struct
 /* Checks a new consumer against max_consumers and the rules of work queues. */
 bool catalog_check_new_consumer(const struct catalog_stream *, slice name, const struct consumer_config *,
                                 struct js_failure *);
-/* Checks a restored consumer against the rules of catalog_check_new_consumer that no update can break. */
+/* Applies to a restored consumer those checks of catalog_check_new_consumer that stay true after updates. */
 bool catalog_check_restored_consumer(const struct catalog_stream *, const struct consumer_config *,
                                      struct js_failure *);
 /* Checks that the consumer's filters overlap no other consumer's, if the stream is a work queue. */

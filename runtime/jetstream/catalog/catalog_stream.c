@@ -22,8 +22,8 @@ static const struct stream_config *find_config(void *ctx, slice name)
     return s == NULL ? NULL : &s->config;
 }
 
-struct stream_rules catalog_stream_rules(const struct catalog_account *a, const struct stream_config *c,
-                                         bool pedantic)
+struct stream_rules catalog_stream_validation_rules(const struct catalog_account *a,
+                                                    const struct stream_config *c, bool pedantic)
 {
     const struct js_account_limits *limits = catalog_account_limits(a, c->num_replicas);
     struct stream_rules rules = {.server = a->meta->options.limits,
@@ -116,7 +116,7 @@ static bool has_mirror_or_sources(const struct catalog_stream *s)
     return s->config.has_mirror || s->config.sources.count > 0;
 }
 
-/* The caller of this function and the next holds the lock. */
+/* The callers of unindex_stream and index_stream hold the catalog's lock. */
 static void unindex_stream(struct catalog_stream *s)
 {
     subject_owners_remove(&s->account->subject_owners, s);
@@ -157,14 +157,14 @@ struct catalog_stream *catalog_stream_load(struct catalog_account *a, struct str
     s->serial = s->revision = ++a->meta->serials;
     s->offline = offline == NULL ? NULL : must_strdup(offline);
     *c = (struct stream_config){0};
-    catalog_count_reservation(s, 1);
+    catalog_adjust_totals_for_stream(s, 1);
     return s;
 }
 
 enum catalog_verdict catalog_stream_create(struct catalog_account *a, struct stream_config *c, bool pedantic,
                                            int64_t now, struct catalog_stream **stream, struct js_failure *f)
 {
-    const struct stream_rules rules = catalog_stream_rules(a, c, pedantic);
+    const struct stream_rules rules = catalog_stream_validation_rules(a, c, pedantic);
     if (!check_creatable(c, f) || !check_source_count(c, 0, f) || !catalog_check_new_stream(a, c, f) ||
         !check_config_alone(a, c, &rules, f))
         return CATALOG_REFUSED;
@@ -193,7 +193,7 @@ enum catalog_verdict catalog_stream_create(struct catalog_account *a, struct str
 struct catalog_stream *catalog_stream_restore(struct catalog_account *a, struct stream_config *c, int64_t now,
                                               struct js_failure *f)
 {
-    struct stream_rules rules = catalog_stream_rules(a, c, false);
+    struct stream_rules rules = catalog_stream_validation_rules(a, c, false);
     rules.restored = true;
     if (js_metadata_get(&c->metadata, TIER_RECOVER_KEY).len > 0) {
         js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "%s",
@@ -247,7 +247,7 @@ static void swap_config(struct catalog_stream *s, struct stream_config *c)
 {
     struct catalog_account *a = s->account;
     struct stream_config old = s->config;
-    catalog_count_reservation(s, -1);
+    catalog_adjust_totals_for_stream(s, -1);
     pthread_mutex_lock(&a->meta->lock);
     unindex_stream(s);
     s->config = *c;
@@ -255,17 +255,17 @@ static void swap_config(struct catalog_stream *s, struct stream_config *c)
     s->revision = ++a->meta->serials;
     index_stream(s);
     pthread_mutex_unlock(&a->meta->lock);
-    catalog_count_reservation(s, 1);
+    catalog_adjust_totals_for_stream(s, 1);
 }
 
 bool catalog_stream_update(struct catalog_stream *s, struct stream_config *next, bool pedantic,
                            struct js_failure *f)
 {
     struct catalog_account *a = s->account;
-    const struct stream_rules rules = catalog_stream_rules(a, next, pedantic);
+    const struct stream_rules rules = catalog_stream_validation_rules(a, next, pedantic);
     if (!check_source_count(next, s->config.sources.count, f) || !check_config_alone(a, next, &rules, f) ||
         !stream_config_check_update(&s->config, next, f) || !catalog_check_stream_size(&s->config, next, f) ||
-        !catalog_check_growth(a, &s->config, next, f) || !check_consumer_limits(s, next, f) ||
+        !catalog_check_stream_update_limits(a, &s->config, next, f) || !check_consumer_limits(s, next, f) ||
         !check_against_other_streams(a, next, f))
         return false;
     swap_config(s, next);
@@ -279,7 +279,7 @@ void catalog_stream_revert(struct catalog_stream *s, uint64_t revision, struct s
     stream_config_free(old);
 }
 
-void catalog_stream_follow(struct catalog_stream *s, struct stream_config *c)
+void catalog_stream_apply_cluster_config(struct catalog_stream *s, struct stream_config *c)
 {
     swap_config(s, c);
     stream_config_free(c);
@@ -289,7 +289,7 @@ void catalog_stream_drop(struct catalog_stream *s)
 {
     while (s->consumers.count > 0)
         catalog_consumer_drop(consumer_at(s, s->consumers.count - 1));
-    catalog_count_reservation(s, -1);
+    catalog_adjust_totals_for_stream(s, -1);
     pthread_mutex_lock(&s->account->meta->lock);
     unindex_stream(s);
     names_take(&s->account->streams, s->name);

@@ -132,7 +132,7 @@ struct each {
     void *ctx;
 };
 
-static bool report_owner(void *ctx, const void *owner)
+static bool pass_owner_to_callback(void *ctx, const void *owner)
 {
     const struct each *e = ctx;
     e->fn(e->ctx, owner);
@@ -142,7 +142,7 @@ static bool report_owner(void *ctx, const void *owner)
 void subject_owners_each(const struct subject_owners *c, slice pattern,
                          void (*fn)(void *ctx, const void *owner), void *ctx)
 {
-    (void)search_all(c, &(struct search){pattern, report_owner, &(struct each){fn, ctx}}, false);
+    (void)search_all(c, &(struct search){pattern, pass_owner_to_callback, &(struct each){fn, ctx}}, false);
 }
 
 /* The subjects that begin with a wildcard come first, and the others are sorted by their first byte. */

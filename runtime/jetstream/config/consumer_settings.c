@@ -135,7 +135,7 @@ static const char *read_expire_after(slice value, struct consumer_settings *s)
 }
 
 /* Takes the first duration off a list, and returns it. Returns -1 if it is not valid. */
-static int64_t take_duration(slice *list)
+static int64_t parse_next_duration(slice *list)
 {
     size_t from = 0, end = 0;
     int64_t ns;
@@ -156,7 +156,7 @@ static const char *read_backoff(slice value, struct consumer_settings *s)
     slice rest = value;
     size_t steps = 0;
     do {
-        if (take_duration(&rest) < 0 || ++steps > CONSUMER_BACKOFF_STEPS)
+        if (parse_next_duration(&rest) < 0 || ++steps > CONSUMER_BACKOFF_STEPS)
             return "must list 1 to 1000 durations, as in \"2s,10s,1m\"";
     } while (rest.len > 0);
     s->backoff = value;
@@ -166,9 +166,9 @@ static const char *read_backoff(slice value, struct consumer_settings *s)
 int64_t consumer_settings_backoff(const struct consumer_settings *s, uint64_t deliveries)
 {
     slice rest = s->backoff;
-    int64_t wait = take_duration(&rest);
+    int64_t wait = parse_next_duration(&rest);
     for (; deliveries > 1 && rest.len > 0; deliveries--)
-        wait = take_duration(&rest);
+        wait = parse_next_duration(&rest);
     return wait;
 }
 
@@ -284,7 +284,7 @@ bool stream_is_bucket(const struct stream_config *s)
     return kind == STREAM_KIND_KV || kind == STREAM_KIND_OBJECTS;
 }
 
-bool stream_expiry_waits(const struct stream_config *s)
+bool stream_max_age_awaits_dead_letters(const struct stream_config *s)
 {
     return s->retention != RETENTION_LIMITS && !stream_is_bucket(s);
 }
@@ -342,8 +342,8 @@ struct codec_json_map consumer_settings_from_stream(const struct consumer_config
                                           : (struct codec_json_map){0};
 }
 
-bool consumer_settings_override(const struct consumer_config *c, const struct codec_json_map *old,
-                                const struct stream_config *s)
+bool consumer_settings_differ_from_stream(const struct consumer_config *c, const struct codec_json_map *old,
+                                          const struct stream_config *s)
 {
     for (size_t i = 0; i < CONSUMER_SETTINGS && inherits_stream_settings(c, s); i++) {
         slice own = js_metadata_get(&c->metadata, settings[i].key),

@@ -63,7 +63,7 @@ bool consumer_needs_midge(const struct consumer_config *);
 /* Returns whether the stream is a key-value or object bucket, whose messages expire by design. */
 bool stream_is_bucket(const struct stream_config *);
 /* Returns whether the stream's max_age waits for the dead letters of its consumers (stream/jobs.h). */
-bool stream_expiry_waits(const struct stream_config *);
+bool stream_max_age_awaits_dead_letters(const struct stream_config *);
 
 /* ---- settings that a stream's metadata holds for its consumers ---- */
 
@@ -80,9 +80,9 @@ struct codec_json_pair *consumer_settings_inherit(struct consumer_config *, cons
 struct codec_json_map consumer_settings_from_stream(const struct consumer_config *,
                                                     const struct stream_config *,
                                                     struct codec_json_pair room[CONSUMER_SETTINGS]);
-/* Returns whether the request `c` gives a setting a value that neither the `old` metadata nor the stream has,
- * although the stream would give it one. Only JS_PIN_KEY makes such a value outlast updates. */
-bool consumer_settings_override(const struct consumer_config *c, const struct codec_json_map *old,
-                                const struct stream_config *);
+/* Returns whether the request `c` overrides a setting that the stream provides, with a value that the `old`
+ * metadata lacks. Such a value survives later updates only with JS_PIN_KEY. */
+bool consumer_settings_differ_from_stream(const struct consumer_config *c, const struct codec_json_map *old,
+                                          const struct stream_config *);
 
 #endif

@@ -44,8 +44,8 @@ bool js_document_read(const struct codec_json_table *table, void *into, slice js
     return js_fail_text(f, JS_ERR_INVALID_JSON, "%s", sentence);
 }
 
-/* Returns whether the table can read an object with only this member, or the error if it cannot. */
-static enum js_error try_member(const struct codec_json_table *table, slice member)
+/* Returns the error from parsing an object that has only this member, or JS_OK. */
+static enum js_error check_json_member_parses(const struct codec_json_table *table, slice member)
 {
     struct js_failure why = {0};
     SCOPED_OUT alone = js_out();
@@ -63,8 +63,8 @@ static enum js_error try_member(const struct codec_json_table *table, slice memb
 
 /* Copies a JSON object without the members that the table cannot read, and describes the first of those in
  * `invalid`. Returns false if the text is no object, or on allocation failure. */
-static bool copy_readable(const struct codec_json_table *table, slice json, struct codec_out *out,
-                          struct js_failure *invalid)
+static bool copy_parsable_json_members(const struct codec_json_table *table, slice json,
+                                       struct codec_out *out, struct js_failure *invalid)
 {
     struct codec_json parser;
     struct codec_json_token key, token;
@@ -77,7 +77,7 @@ static bool copy_readable(const struct codec_json_table *table, slice json, stru
     while ((event = codec_json_next(&parser, &key)) == CODEC_JSON_KEY &&
            codec_json_skip(&parser, codec_json_next(&parser, &token), &token, &value)) {
         const slice member = slice_make(key.text.ptr, (size_t)(value.ptr - key.text.ptr) + value.len);
-        const enum js_error error = try_member(table, member);
+        const enum js_error error = check_json_member_parses(table, member);
         if (error == JS_ERR_INSUFFICIENT_RESOURCES)
             return js_fail(invalid, error);
         if (error == JS_OK) {
@@ -103,8 +103,8 @@ bool js_document_read_stored(const struct codec_json_table *table, void *into, s
     if (js_document_read(table, into, json, strict, &why))
         return true;
     SCOPED_OUT readable = js_out();
-    bool ok = why.error == JS_ERR_INVALID_JSON && copy_readable(table, json, &readable, &invalid) &&
-              invalid.error != JS_OK;
+    bool ok = why.error == JS_ERR_INVALID_JSON &&
+              copy_parsable_json_members(table, json, &readable, &invalid) && invalid.error != JS_OK;
     if (ok && !strict) {
         ok = js_document_read(table, into, codec_out_slice(&readable), false, f);
     } else {

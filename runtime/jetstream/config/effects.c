@@ -24,9 +24,9 @@ static slice or_all(slice pattern)
     return pattern.len > 0 ? pattern : ALL;
 }
 
-/* Lists the effect with the subject `before` + `name` + `after`. A prefix may end in a dot. */
-static bool list_joined_subject(const struct lister *l, struct effect e, slice before, slice name,
-                                const char *after)
+/* Reports the effect, with the subject `before` + `name` + `after`. `before` may end in a dot. */
+static bool emit_effect_on_joined_subject(const struct lister *l, struct effect e, slice before, slice name,
+                                          const char *after)
 {
     char text[EFFECT_SUBJECT_MAX];
     struct codec_out out = codec_out_on(text, sizeof text);
@@ -48,7 +48,7 @@ static bool has_text(slice token, const char *text)
 
 /* Lists the effect, with a pattern for every subject that the transform's destination can become. A reference
  * or function gives one token, except for those that split or slice (interest/transform.h). */
-static bool list_destination(const struct lister *l, struct effect e, slice dest)
+static bool emit_effect_on_transform_dest(const struct lister *l, struct effect e, slice dest)
 {
     char text[EFFECT_SUBJECT_MAX];
     struct codec_out out = codec_out_on(text, sizeof text);
@@ -72,15 +72,15 @@ static bool changes_subjects(const struct subject_mapping *m)
     return m->dest.len > 0 && !slice_eq(or_all(m->src), m->dest);
 }
 
-static bool list_transform(const struct lister *l, const struct subject_mapping *m)
+static bool emit_transform_effect(const struct lister *l, const struct subject_mapping *m)
 {
     const struct effect e = {.kind = EFFECT_RENAME, .setting = "transform to", .from = or_all(m->src)};
-    return !changes_subjects(m) || list_destination(l, e, m->dest);
+    return !changes_subjects(m) || emit_effect_on_transform_dest(l, e, m->dest);
 }
 
-/* Returns the republish setting as validation completes it. One from ">" to ">" follows the transform of the
- * stream's only subject. */
-static struct subject_mapping republish_of(const struct stream_config *c)
+/* Returns the republish setting as validation completes it. A republish from ">" to ">" gets the destination
+ * of the transform, if that transform covers the stream's only subject. */
+static struct subject_mapping effective_republish_mapping(const struct stream_config *c)
 {
     const struct subject_mapping r = {or_all(c->republish.src), c->republish.dest};
     const bool is_implicit = slice_eq(r.src, ALL) && slice_eq(r.dest, ALL) && c->has_subject_transform &&
@@ -89,7 +89,8 @@ static struct subject_mapping republish_of(const struct stream_config *c)
     return is_implicit ? (struct subject_mapping){c->subject_transform.dest, c->subject_transform.dest} : r;
 }
 
-static bool list_capture(const struct lister *l, const struct stream_config *c, struct effect e)
+static bool emit_subject_capture_effect(const struct lister *l, const struct stream_config *c,
+                                        struct effect e)
 {
     e.is_renamed = c->has_subject_transform && changes_subjects(&c->subject_transform) &&
                    codec_subject_subset(e.subject, or_all(c->subject_transform.src));
@@ -98,7 +99,8 @@ static bool list_capture(const struct lister *l, const struct stream_config *c, 
 
 /* ---- mirrors and sources ---- */
 
-static bool list_reads(const struct lister *l, const struct stream_config *c, const struct stream_source *o)
+static bool emit_origin_read_effects(const struct lister *l, const struct stream_config *c,
+                                     const struct stream_source *o)
 {
     const struct subject_mapping *transforms = o->subject_transforms.items;
     struct effect e = {.kind = EFFECT_READ, .setting = "origin", .origin = o, .is_mirror = o == &c->mirror};
@@ -108,12 +110,13 @@ static bool list_reads(const struct lister *l, const struct stream_config *c, co
     for (size_t i = 0; more && i < o->subject_transforms.count; i++) {
         e.subject = or_all(transforms[i].src);
         e.is_renamed = changes_subjects(&transforms[i]);
-        more = list(l, e) && list_transform(l, &transforms[i]);
+        more = list(l, e) && emit_transform_effect(l, &transforms[i]);
     }
     return more;
 }
 
-static bool list_origin(const struct lister *l, const struct stream_config *c, const struct stream_source *o)
+static bool emit_origin_effects(const struct lister *l, const struct stream_config *c,
+                                const struct stream_source *o)
 {
     const struct effect call = {.kind = EFFECT_CALL, .setting = "external api", .origin = o},
                         deliver = {.kind = EFFECT_DELIVER, .setting = "external deliver", .origin = o},
@@ -122,25 +125,25 @@ static bool list_origin(const struct lister *l, const struct stream_config *c, c
                                   .subject = o->consumer.deliver_subject,
                                   .origin = o};
     return (o->external.api.len == 0 ||
-            list_joined_subject(l, call, o->external.api, SLICE_EMPTY, ".CONSUMER.>")) &&
+            emit_effect_on_joined_subject(l, call, o->external.api, SLICE_EMPTY, ".CONSUMER.>")) &&
            (o->external.deliver.len == 0 ||
-            list_joined_subject(l, deliver, o->external.deliver, SLICE_EMPTY, ".>")) &&
-           list_reads(l, c, o) && (listen.subject.len == 0 || list(l, listen));
+            emit_effect_on_joined_subject(l, deliver, o->external.deliver, SLICE_EMPTY, ".>")) &&
+           emit_origin_read_effects(l, c, o) && (listen.subject.len == 0 || list(l, listen));
 }
 
-/* The validation gives the mirror of a local stream that stream's allow_direct. */
-static bool list_mirror(const struct lister *l, const struct stream_config *c)
+/* Lists a mirror's effects. Validation makes a local mirror inherit its origin's allow_direct. */
+static bool emit_mirror_effects(const struct lister *l, const struct stream_config *c)
 {
     const struct effect answer = {
         .kind = EFFECT_ANSWER, .setting = "mirror_direct for", .origin = &c->mirror, .is_mirror = true};
-    return list_origin(l, c, &c->mirror) &&
+    return emit_origin_effects(l, c, &c->mirror) &&
            ((c->mirror.has_external && !c->mirror_direct) ||
-            list_joined_subject(l, answer, SLICE_LIT("$JS.API.DIRECT.GET"), c->mirror.name, ".>"));
+            emit_effect_on_joined_subject(l, answer, SLICE_LIT("$JS.API.DIRECT.GET"), c->mirror.name, ".>"));
 }
 
 /* ---- streams and consumers ---- */
 
-static bool list_settings(const struct lister *l, const struct consumer_config *c)
+static bool emit_consumer_setting_effects(const struct lister *l, const struct consumer_config *c)
 {
     char text[EFFECT_SUBJECT_MAX];
     struct codec_out out = codec_out_on(text, sizeof text);
@@ -157,45 +160,48 @@ static bool list_settings(const struct lister *l, const struct consumer_config *
                                    .subject = codec_out_ok(&out) ? codec_out_slice(&out) : ALL});
 }
 
-static bool list_outputs(const struct lister *l, const struct stream_config *c, bool has_origins)
+static bool emit_republish_and_transform_effects(const struct lister *l, const struct stream_config *c,
+                                                 bool has_origins)
 {
-    const struct subject_mapping republish = republish_of(c);
+    const struct subject_mapping republish = effective_republish_mapping(c);
     const struct effect publish = {.kind = EFFECT_PUBLISH, .setting = "republish", .from = republish.src};
     /* MQTT publishes whatever its streams hold, so anything that feeds one of them reaches every topic. */
     const bool feeds_mqtt =
         stream_kind_is_mqtt(stream_kind_of(c->name)) && (has_origins || c->has_subject_transform);
-    return (!stream_config_republishes(c) || list_destination(l, publish, republish.dest)) &&
-           (!c->has_subject_transform || list_transform(l, &c->subject_transform)) &&
+    return (!stream_config_republishes(c) || emit_effect_on_transform_dest(l, publish, republish.dest)) &&
+           (!c->has_subject_transform || emit_transform_effect(l, &c->subject_transform)) &&
            (!feeds_mqtt ||
             list(l, (struct effect){.kind = EFFECT_PUBLISH, .setting = "MQTT topics", .subject = ALL}));
 }
 
-bool stream_effects(const struct stream_config *c, effect_fn fn, void *ctx)
+bool stream_for_each_effect(const struct stream_config *c, effect_fn fn, void *ctx)
 {
     const struct lister l = {fn, ctx};
     const bool has_origins = c->has_mirror || c->sources.count > 0;
     struct effect capture = {.kind = EFFECT_CAPTURE, .setting = "stream subject", .subject = c->name};
-    bool more = list_outputs(&l, c, has_origins) &&
-                (has_origins || c->subjects.count > 0 || c->name.len == 0 || list_capture(&l, c, capture));
+    bool more = emit_republish_and_transform_effects(&l, c, has_origins) &&
+                (has_origins || c->subjects.count > 0 || c->name.len == 0 ||
+                 emit_subject_capture_effect(&l, c, capture));
     for (size_t i = 0; more && i < c->subjects.count; i++) {
         capture.subject = c->subjects.items[i];
-        more = list_capture(&l, c, capture);
+        more = emit_subject_capture_effect(&l, c, capture);
     }
     for (size_t i = 0; more && i < c->sources.count; i++)
-        more = list_origin(&l, c, stream_config_source(c, i));
+        more = emit_origin_effects(&l, c, stream_config_source(c, i));
     struct codec_json_pair room[CONSUMER_SETTINGS];
     const struct consumer_config inherited = consumer_settings_of_stream(c, room);
-    return more && (!c->has_mirror || list_mirror(&l, c)) && list_settings(&l, &inherited);
+    return more && (!c->has_mirror || emit_mirror_effects(&l, c)) &&
+           emit_consumer_setting_effects(&l, &inherited);
 }
 
-bool consumer_effects(const struct consumer_config *c, effect_fn fn, void *ctx)
+bool consumer_for_each_effect(const struct consumer_config *c, effect_fn fn, void *ctx)
 {
     const struct lister l = {fn, ctx};
     const struct effect deliver = {.kind = EFFECT_DELIVER,
                                    .setting = "deliver_subject",
                                    .subject = c->deliver_subject,
                                    .queue = c->deliver_group};
-    return (deliver.subject.len == 0 || list(&l, deliver)) && list_settings(&l, c);
+    return (deliver.subject.len == 0 || list(&l, deliver)) && emit_consumer_setting_effects(&l, c);
 }
 
 /* ---- comparing ---- */
@@ -221,7 +227,7 @@ bool effect_includes(const struct effect *wide, const struct effect *narrow)
                      : slice_eq(narrow->subject, wide->subject));
 }
 
-static bool put_effect(void *out, const struct effect *e)
+static bool serialize_effect(void *out, const struct effect *e)
 {
     static const struct stream_source none;
     const struct stream_source *o = e->origin != NULL ? e->origin : &none;
@@ -243,7 +249,8 @@ static bool put_effect(void *out, const struct effect *e)
 bool stream_effects_equal(const struct stream_config *a, const struct stream_config *b)
 {
     SCOPED_OUT x = js_out(), y = js_out();
-    return stream_effects(a, put_effect, &x) && stream_effects(b, put_effect, &y) &&
+    return stream_for_each_effect(a, serialize_effect, &x) &&
+           stream_for_each_effect(b, serialize_effect, &y) &&
            slice_eq(codec_out_slice(&x), codec_out_slice(&y));
 }
 
@@ -255,10 +262,12 @@ static bool effect_does_not_cover(void *wanted, const struct effect *e)
 
 bool stream_has_effect(const struct stream_config *c, enum effect_kind kind, slice subject)
 {
-    return !stream_effects(c, effect_does_not_cover, &(struct effect){.kind = kind, .subject = subject});
+    return !stream_for_each_effect(c, effect_does_not_cover,
+                                   &(struct effect){.kind = kind, .subject = subject});
 }
 
 bool consumer_has_effect(const struct consumer_config *c, enum effect_kind kind, slice subject)
 {
-    return !consumer_effects(c, effect_does_not_cover, &(struct effect){.kind = kind, .subject = subject});
+    return !consumer_for_each_effect(c, effect_does_not_cover,
+                                     &(struct effect){.kind = kind, .subject = subject});
 }

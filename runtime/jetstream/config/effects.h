@@ -31,8 +31,8 @@ struct effect {
     enum effect_kind kind;
     const char *setting; /* the configuration's field that has this effect, for the text of a refusal */
     slice subject;       /* a pattern */
-    /* For a rename or a publish: the pattern of the messages that it takes, and the destination as it is
-     * configured. `to` also has the header of a key, and the setting of dead letters. */
+    /* For a rename or publish, `from` is the source pattern and `to` the configured destination. For
+     * EFFECT_KEY, `to` is the header's name, and for EFFECT_DEAD_LETTER the value of midge.dead_letter. */
     slice from, to;
     const struct stream_source *origin; /* NULL: the effect concerns no mirror or source */
     slice queue;
@@ -47,8 +47,8 @@ typedef bool (*effect_fn)(void *ctx, const struct effect *);
 /* Both call `fn` for each effect, and return whether all calls have returned true. A pattern of more than
  * EFFECT_SUBJECT_MAX bytes that would have to be built is listed as ">". */
 enum { EFFECT_SUBJECT_MAX = 4096 };
-bool stream_effects(const struct stream_config *, effect_fn fn, void *ctx);
-bool consumer_effects(const struct consumer_config *, effect_fn fn, void *ctx);
+bool stream_for_each_effect(const struct stream_config *, effect_fn fn, void *ctx);
+bool consumer_for_each_effect(const struct consumer_config *, effect_fn fn, void *ctx);
 
 /* Returns whether the effect `wide` covers everything that the effect `narrow` does. */
 bool effect_includes(const struct effect *wide, const struct effect *narrow);

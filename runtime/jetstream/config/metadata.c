@@ -98,7 +98,7 @@ struct codec_json_pair *js_metadata_mark_counted(struct codec_json_map *map)
     return merge(map, &(struct codec_json_pair){SLICE_LIT(JS_COUNTED_KEY), SLICE_LIT("true")}, 1);
 }
 
-struct codec_json_pair *js_metadata_mark_granted(struct codec_json_map *map)
+struct codec_json_pair *js_metadata_add_granted_key(struct codec_json_map *map)
 {
     return merge(map, &(struct codec_json_pair){SLICE_LIT(JS_GRANTED_KEY), SLICE_LIT("true")}, 1);
 }
@@ -154,8 +154,8 @@ const struct codec_json_pair *js_metadata_next_omitted(const struct codec_json_m
     return NULL;
 }
 
-/* Returns whether an update that omits this key of `old` keeps it. The key of a running recovery from a tier
- * is kept even with JS_PIN_KEY, because an application's update must not end that recovery. */
+/* Returns whether a key of `old` is kept although the update omits it. The key that marks an ongoing recovery
+ * from a tier always is, because an application's update must not end that recovery. */
 static bool key_survives_update(const struct codec_json_map *request, const struct codec_json_map *old,
                                 slice key)
 {
@@ -188,7 +188,7 @@ struct codec_json_pair *js_metadata_keep_settings(struct codec_json_map *map,
     return merged;
 }
 
-struct codec_json_pair *js_metadata_pin(struct codec_json_map *map)
+struct codec_json_pair *js_metadata_set_pin_key(struct codec_json_map *map)
 {
     return merge(map, &(struct codec_json_pair){SLICE_LIT(JS_PIN_KEY), SLICE_LIT("true")}, 1);
 }

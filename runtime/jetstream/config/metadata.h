@@ -35,9 +35,9 @@ struct codec_json_pair *js_metadata_mark_counted(struct codec_json_map *map);
 /* Marks a consumer that a user with grants has created or last updated (account/grants.h). */
 #define JS_GRANTED_KEY "_nats.granted"
 /* Adds JS_GRANTED_KEY to the map. The result is as for js_metadata_for_storage. */
-struct codec_json_pair *js_metadata_mark_granted(struct codec_json_map *map);
+struct codec_json_pair *js_metadata_add_granted_key(struct codec_json_map *map);
 
-/* A request that names this key removes the settings that it omits. If the stored value is "false", every
+/* An update that includes this key removes the settings that it omits. If the stored value is "false", every
  * update does. If it is "true", a consumer's settings do not follow those of its stream. */
 #define JS_PIN_KEY "midge.pin"
 /* Returns a hash of the midge.* keys and their values, which is the same in every release. */
@@ -49,13 +49,13 @@ bool js_metadata_pin_is_valid(const struct codec_json_map *);
 bool js_metadata_silence_is_valid(const struct codec_json_map *);
 #define JS_SILENCE_RULE "must list problems that can be silenced, as in \"consumer_unread,stream_full\""
 /* Adds the settings of `old` that the request's `map` omits, and removes the midge.* keys with an empty
- * value. A key that is `offered` by a consumer's stream is left to that stream, unless `old` is pinned. The
- * result is as for js_metadata_for_storage, and also points into `old`. */
+ * value. Keys in `offered`, which the stream provides, are not copied unless `old` is pinned. The result is
+ * as for js_metadata_for_storage, and also points into `old`. */
 struct codec_json_pair *js_metadata_keep_settings(struct codec_json_map *map,
                                                   const struct codec_json_map *old,
                                                   const struct codec_json_map *offered);
 /* Sets JS_PIN_KEY to "true". The result is as for js_metadata_for_storage. */
-struct codec_json_pair *js_metadata_pin(struct codec_json_map *map);
+struct codec_json_pair *js_metadata_set_pin_key(struct codec_json_map *map);
 /* Returns whether the key is a lasting setting, and not the pin or a command such as midge.tier.recover. */
 bool js_metadata_is_setting(slice key);
 /* Returns the first key of `old` from index *at on that begins with "midge." and that `map` lacks, or NULL.

@@ -11,9 +11,9 @@
 
 #define OVERLAP_SHAPES_MAX 16
 
-/* Returns a flag for each subject, which is false if the subject has the relation to no other one. The caller
- * frees the array. Returns NULL for more than OVERLAP_SHAPES_MAX shapes, and for a subject that is invalid or
- * has more than 32 tokens. */
+/* Returns a flag for each subject, which is false only if the relation holds with no other subject. The
+ * caller frees the array. Returns NULL for more than OVERLAP_SHAPES_MAX wildcard layouts, and if a subject is
+ * invalid or has more than 32 tokens. */
 bool *overlap_suspects(const slice *subjects, size_t count, subject_relation);
 
 #endif

@@ -11,13 +11,13 @@
 /* The metadata of the real consumer repeats its start sequence under this key, unless the mirror or source
  * has that message already and reads it again as a check. */
 #define UNREAD_FROM_KEY "_nats.unread_from"
-/* A mirror or source that needs another start than its durable consumer may have names it under this key: a
- * sequence, or "t" and a time in ns. An update cannot change the consumer's configured start. */
+/* The metadata key by which a mirror or source moves the start of its durable consumer, which an update
+ * cannot change. The value is a sequence, or "t" and a time in ns. */
 #define RESTART_KEY "_nats.restart_at"
-/* A source that has noticed a rollback within one server run of its origin sends the origin a marker under
- * this key (stream/runs.h). */
+/* A source sends its origin a marker under this key when it sees that the origin was rolled back without a
+ * restart of the origin's server (stream/runs.h). */
 #define MARK_KEY "_nats.mark"
-/* A mirror that has stopped sets this key in its probe consumer, so that its origin does not wait for it. */
+/* A mirror that has stopped sets this key on its probe consumer, so that the origin stops waiting for it. */
 #define STOPPED_KEY "_nats.stopped"
 /* The identity of the mirror or sourcing stream that has requested the consumer (source/rival.c). */
 #define OWNER_KEY "_nats.owner"

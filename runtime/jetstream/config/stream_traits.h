@@ -10,7 +10,7 @@
 
 #include "jetstream/config/stream_config.h"
 
-/* The functions below rely on this order. */
+/* stream_kind_is_reserved and stream_kind_is_mqtt rely on this order. */
 enum stream_kind : uint8_t {
     STREAM_KIND_PLAIN,
     STREAM_KIND_KV,

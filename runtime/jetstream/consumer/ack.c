@@ -55,7 +55,7 @@ void acknowledge(struct consumer *c, uint64_t dseq, uint64_t seq, int64_t now)
     bool was_full = is_at_ack_limit(c), is_explicit = c->config.ack_policy == CONSUMER_ACK_EXPLICIT;
     if (c->undo.len > 0 && (!is_explicit || seqmap_get(&state_of(c)->pending, seq) == NULL)) {
         undo_trim(c);
-        undo_acknowledged(c, is_explicit ? seq : 0, seq);
+        undo_record_acked_range(c, is_explicit ? seq : 0, seq);
     }
     if (is_explicit)
         settle(c, dseq, seq, true, now);
@@ -140,7 +140,8 @@ static void handle_nak(struct consumer *c, const struct codec_ack_reply *to, sli
     if (to->consumer_seq > next_delivery(c) || awaits_ack(c, to->stream_seq) == NULL)
         return;
     advise_nak(c, to->consumer_seq, to->stream_seq, to->delivered, now);
-    if (forget_if_gone(c, to->stream_seq, now) || dead_letter_on_last_nak(c, to->stream_seq, hdr, now))
+    if (drop_pending_message_if_removed(c, to->stream_seq, now) ||
+        dead_letter_on_last_nak(c, to->stream_seq, hdr, now))
         return;
     if (!codec_ack_delay(rest, &wait))
         consumer_log(c, 2, "bad NAK delay value: \"%.*s\"", (int)(rest.len < 128 ? rest.len : 128),
@@ -149,7 +150,7 @@ static void handle_nak(struct consumer *c, const struct codec_ack_reply *to, sli
         delay_redelivery(c, to->stream_seq, wait, now);
         return;
     }
-    if (!back_off(c, to->stream_seq, now))
+    if (!delay_redelivery_by_backoff(c, to->stream_seq, now))
         retry_early(c, to->stream_seq, now);
 }
 
@@ -201,12 +202,12 @@ static void handle_plain_ack(struct consumer *c, const struct codec_ack_reply *t
 {
     sample(c, to, now);
     bool is_late = c->settings.dead_letter.len > 0 && awaits_ack(c, to->stream_seq) == NULL;
-    uint64_t letter = redriven_letter_of(c, to->stream_seq);
+    uint64_t letter = redriven_dead_letter_sequence(c, to->stream_seq);
     if (!take_ack(c, to, now))
         return;
     if (is_late)
         redriven_note_late_ack(c, to->stream_seq, to->timestamp, now);
-    if (letter == 0 || reply.len == 0 || !redriven_hold_confirmation(c, letter, to->stream_seq, reply))
+    if (letter == 0 || reply.len == 0 || !redriven_delay_ack_reply(c, letter, to->stream_seq, reply))
         confirm_ack(c, reply, to->stream_seq);
 }
 
@@ -214,7 +215,7 @@ static bool handle_term(struct consumer *c, const struct codec_ack_reply *to, sl
 {
     if (mark_of(c, to->stream_seq) == CONSUMER_EXHAUSTED)
         return true; /* The message's dead letter is already in flight. */
-    (void)forget_if_gone(c, to->stream_seq, now);
+    (void)drop_pending_message_if_removed(c, to->stream_seq, now);
     /* A redriven message that has left the stream counts as failed again, so its dead letter stays. */
     if (remarked(c, REMARK_KEPT)->count > 0 && seqmap_get(&state_of(c)->pending, to->stream_seq) == NULL &&
         to->stream_seq < c->next)
@@ -231,7 +232,7 @@ void consumer_ack(struct consumer *c, const struct consumer_request *r, int64_t 
     if (!consumer_takes_acks(&c->config) || !codec_ack_reply_read(r->subject, &to) || to.stream_seq == 0)
         return;
     const struct codec_ack ack = codec_ack_read(r->data);
-    /* A progress report for a finished message proves no live worker: the worker may hang on that message. */
+    /* A progress ack for a finished message does not count as activity: the worker may be stuck on it. */
     if (ack.kind != CODEC_ACK_PROGRESS || awaits_ack(c, to.stream_seq) != NULL)
         used(c, now);
     if (is_ignored(c, &to, ack.kind)) {

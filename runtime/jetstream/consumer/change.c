@@ -130,7 +130,7 @@ void consumer_update(struct consumer *c, struct consumer_config *config, int64_t
     struct consumer_config old = c->config;
     int64_t pause = paused_until(c);
     consumer_prepare_update(c, config, now);
-    end_calm(c);
+    enable_problem_scans(c);
     c->config = *config;
     *config = old;
     const struct consumer_policy policy = consumer_policy_of(&c->config, c->stream->config);
@@ -217,7 +217,7 @@ bool start_again(struct consumer *c, uint64_t at, uint64_t lasts_through, int64_
 {
     const struct consumer_entry e = {.kind = CONSUMER_ENTRY_RESET, .stream = at, .count = lasts_through};
     bool written = decide(c, &e, now); /* The state in memory is reset even if its write fails. */
-    /* It can go below its start; see stored_cursor. */
+    /* A sourcing consumer can be reset to before its opt_start_seq; see stored_cursor. */
     if (c->config.sourcing && at == 1 && c->config.opt_start_seq > 1)
         written &= remark(c, (struct remark){.kind = REMARK_PASSED, .key = REMARK_ONLY, .a = at}, now);
     c->next = at;
@@ -241,8 +241,8 @@ bool start_again(struct consumer *c, uint64_t at, uint64_t lasts_through, int64_
     return written;
 }
 
-/* Lists the last message of each subject again, and returns the list's bound, or 0 if the consumer has no
- * such list. Removals since the last listing count, as for a new consumer. */
+/* Rebuilds the list of each subject's last message, without the messages removed since. Returns the highest
+ * sequence that the list covers, or 0 if the consumer has no such list. */
 static uint64_t relist_last_per_subject(struct consumer *c, int64_t now)
 {
     struct store_state st;
@@ -257,7 +257,8 @@ static uint64_t relist_last_per_subject(struct consumer *c, int64_t now)
     return st.last;
 }
 
-static bool reset_at(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at, struct js_failure *f)
+static bool reset_consumer_to_sequence(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
+                                       struct js_failure *f)
 {
     if (seq > STORE_SEQUENCE_MAX)
         return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "not allowed");
@@ -281,11 +282,11 @@ static bool reset_at(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at
 
 bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at, struct js_failure *f)
 {
-    return (seq == 0 || may_start_at(c, seq, f)) && reset_at(c, seq, now, at, f);
+    return (seq == 0 || may_start_at(c, seq, f)) && reset_consumer_to_sequence(c, seq, now, at, f);
 }
 
 /* Sets *seq to the start that RESTART_KEY names, or to 0 if there is none. */
-static enum store_rc requested_start(const struct consumer *c, uint64_t *seq)
+static enum store_rc read_requested_restart_sequence(const struct consumer *c, uint64_t *seq)
 {
     char text[24] = "";
     slice value = js_metadata_get(&c->config.metadata, RESTART_KEY);
@@ -296,10 +297,9 @@ static enum store_rc requested_start(const struct consumer *c, uint64_t *seq)
                           : STORE_OK;
 }
 
-/* A source only goes back to messages below the configured start, because it has had the later ones. In an
- * interest stream it does so only from that start, since the stream may keep its copies for other consumers.
- */
-static bool may_restart_at(const struct consumer *c, uint64_t seq)
+/* A mirror may restart anywhere. A source may only go back to before its configured start, and in an interest
+ * stream only if it has not advanced, since messages that it has copied may still be stored. */
+static bool may_source_restart_at_sequence(const struct consumer *c, uint64_t seq)
 {
     const struct consumer_config *k = &c->config;
     if (js_metadata_get(&k->metadata, "_nats.mirror.stream").len > 0)
@@ -309,14 +309,15 @@ static bool may_restart_at(const struct consumer *c, uint64_t seq)
     return c->stream->config->retention == RETENTION_WORKQUEUE || stored_cursor(c) <= k->opt_start_seq;
 }
 
-bool consumer_reattach(struct consumer *c, int64_t now, struct js_failure *f)
+bool consumer_reset_for_source_reconnect(struct consumer *c, int64_t now, struct js_failure *f)
 {
     uint64_t seq;
-    enum store_rc rc = requested_start(c, &seq);
+    enum store_rc rc = read_requested_restart_sequence(c, &seq);
     if (rc != STORE_OK)
         return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "%s",
                             store_rc_text(rc == STORE_AGAIN ? STORE_UNAVAILABLE : rc));
     c->was_attached = true;
-    c->attached_epoch = source_epoch(c);
-    return reset_at(c, seq > 0 && may_restart_at(c, seq) ? seq : 0, now, &seq, f);
+    c->attached_epoch = stream_epoch_fingerprint(c);
+    return reset_consumer_to_sequence(c, seq > 0 && may_source_restart_at_sequence(c, seq) ? seq : 0, now,
+                                      &seq, f);
 }

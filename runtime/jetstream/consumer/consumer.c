@@ -121,7 +121,7 @@ void consumer_adopt_times(struct consumer_store *s, int64_t wall)
 
 bool decide(struct consumer *c, const struct consumer_entry *e, int64_t now)
 {
-    end_calm(c);
+    enable_problem_scans(c);
     enum store_rc rc = consumer_apply(c->store, e, wall_of(c, now));
     flush_soon(c, now);
     /* The message's dead letter is about to be sent, so the state is flushed at once. */
@@ -145,7 +145,7 @@ bool remark(struct consumer *c, struct remark r, int64_t now)
     const struct remark old = remark_on(c, r.kind, r.key);
     if (old.a == r.a && old.b == r.b && slice_eq(old.text, r.text))
         return true;
-    end_calm(c);
+    enable_problem_scans(c);
     enum store_rc rc = consumer_store_remark(c->store, &r);
     flush_soon(c, now);
     if (rc != STORE_OK)
@@ -158,7 +158,8 @@ bool remark(struct consumer *c, struct remark r, int64_t now)
 uint64_t stored_cursor(const struct consumer *c)
 {
     uint64_t next = state_of(c)->delivered.stream + 1, passed = remark_on(c, REMARK_PASSED, REMARK_ONLY).a;
-    /* The consumer of a mirror or source can have gone below its start (consumer_reattach). */
+    /* consumer_reset_for_source_reconnect can move the consumer of a mirror or source to before its
+     * configured start. */
     bool went_back = c->config.sourcing && (next > 1 || passed > 0);
     if (next < c->config.opt_start_seq && !went_back) /* A power cut has lost the consumer's state. */
         next = c->config.opt_start_seq;
@@ -256,7 +257,7 @@ static void check_inactive(struct consumer *c, int64_t now)
     int64_t from = dead_letters_count(c) > 0 ? now : c->last_use;
     if (c->config.has_pause_until) {
         int64_t end = consumer_paused(c, now) ? now : monotonic_of(c->stream, paused_until(c));
-        from = end > from ? end : from; /* Clients need not stay during a pause, so it does not count. */
+        from = end > from ? end : from; /* Paused time does not count as inactivity. */
     }
     if (!is_push(c)) {
         (void)waiting_sweep(c, false, now);
@@ -367,7 +368,7 @@ static void resume_from_state(struct consumer *c, int64_t now)
 {
     consumer_adopt_times(c->store, wall_of(c, now));
     c->next = stored_cursor(c);
-    missed_note_leader_change(c, now);
+    missed_count_expired_while_leaderless(c, now);
     if (awaits_reset(c))
         consumer_log(c, 2, "delivers nothing: %s", LOST_STATE_TEXT);
     requeue_early(c);
@@ -409,7 +410,7 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
     c->config = o->config;
     c->created = o->created;
     c->stamp_offset = o->stream->wall_offset;
-    c->attached_epoch = source_epoch(c);
+    c->attached_epoch = stream_epoch_fingerprint(c);
     c->name_len = o->name.len;
     memcpy(c->name, slice_ptr(o->name), o->name.len);
     c->wake_requested = RUNNING;

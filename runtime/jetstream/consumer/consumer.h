@@ -43,7 +43,7 @@ struct consumer_entry;
 
 /* ---- the stream ---- */
 
-/* Gets a redriven message that is stored for one consumer. Returns false to end the search. */
+/* Is called with a redriven message and the one consumer that it is for. Returns false to stop. */
 typedef bool consumer_copy_fn(void *ctx, uint64_t seq, slice consumer, slice subject);
 
 /* What consumers see of their stream. All consumers of a stream borrow the same struct. The owner keeps it
@@ -135,8 +135,8 @@ struct consumer_sink {
     enum consumer_verdict (*survey)(void *ctx, const struct consumer_message *, uint64_t since);
     /* Sends a message without a payload: a status in `hdr`, or the confirmation of an ack without headers. */
     void (*answer)(void *ctx, slice to, slice reply, slice hdr);
-    /* Confirms an ack of message `seq` in a work queue or interest stream, once the stream has removed the
-     * message or keeps it for a reason. If this is NULL, `answer` sends the confirmation. */
+    /* Confirms the ack of message `seq` in a work queue or interest stream, once the stream has removed the
+     * message or decided to keep it. If this is NULL, `answer` sends the confirmation. */
     void (*confirm)(void *ctx, slice to, uint64_t seq);
     /* Returns true if the subject has a subscriber. The consumer checks this before it builds an advisory,
      * and for the reply subjects of waiting pull requests. */
@@ -158,13 +158,13 @@ struct consumer_sink {
      * Returns true if the owner will pass the request to consumer_pull again, with `late` set. Returns
      * false, or is NULL, if the replica is current. */
     bool (*postpone)(void *ctx, const struct consumer_request *);
-    /* Returns true if the owner will call consumer_replica_checked with the ticket, once this replica of the
-     * stream has every confirmed change. Returns false if the replica is current already. May be NULL. */
+    /* Returns true if the owner will call consumer_on_replica_current with the ticket, once this replica of
+     * the stream has every confirmed change. Returns false if the replica is current already. May be NULL. */
     bool (*check_replica)(void *ctx, int64_t ticket);
     /* Writes a line to the server's log. May be NULL. */
     void (*log)(void *ctx, int level, const char *line); /* levels of store_hooks.log */
-    /* Publishes a dead letter or a step of a redrive, as `how` says, after the state so far is committed. The
-     * owner chooses the reply subject, and passes replies to consumer_dead_letter_reply with `seq`. A
+    /* Publishes a dead letter or a redrive's request, as `how` says, once the consumer's state is committed.
+     * The owner chooses the reply subject, and passes replies to consumer_dead_letter_reply with `seq`. A
      * consumer without midge.dead_letter uses only CONSUMER_SEND_REPLY. */
     enum consumer_verdict (*dead_letter)(void *ctx, const struct consumer_message *);
     /* Reports an entry that the consumer has applied, for replication. NULL if the consumer is not
@@ -237,8 +237,8 @@ void consumer_removed_unknown(struct consumer *, int64_t now);
 /* Reports that the stream's replica now has all that was acknowledged before the consumer was created. The
  * consumer chooses its start again, unless a client has seen its info or a delivery. */
 void consumer_stream_caught_up(struct consumer *, int64_t now);
-/* Completes sink->check_replica. */
-void consumer_replica_checked(struct consumer *, int64_t ticket);
+/* Reports that the replica is current, with the ticket that sink->check_replica was given. */
+void consumer_on_replica_current(struct consumer *, int64_t ticket);
 /* Reports that the stream lost its last messages, and now ends at sequence `last`. */
 void consumer_rewound(struct consumer *, uint64_t last, int64_t now);
 /* Returns true if the consumer still needs a message that matches its filters (semantics 12.2). */
@@ -262,7 +262,7 @@ struct consumer_request {
     slice hdr;
     slice data;
     bool late; /* the request was deferred by sink->postpone, and is not deferred again */
-    /* The client's connection ID and server name, if that is this server. Otherwise `cid` is 0. */
+    /* The client's connection ID and its server's name. `cid` is 0 unless the client is on this server. */
     uint64_t cid;
     slice server;
 };
@@ -323,9 +323,9 @@ bool consumer_paused(const struct consumer *, int64_t now);
  * new start. Returns false with a failure if the deliver policy forbids that start or the state cannot be
  * written. */
 bool consumer_reset(struct consumer *, uint64_t seq, int64_t now, uint64_t *at, struct js_failure *);
-/* Resets the durable consumer of a mirror or source that has requested it again: after its floor, or at the
- * start that RESTART_KEY names. The result is that of consumer_reset. */
-bool consumer_reattach(struct consumer *, int64_t now, struct js_failure *);
+/* Resets the durable consumer of a mirror or source that reconnects. Delivery resumes after the ack floor, or
+ * at the start that RESTART_KEY names. The result is that of consumer_reset. */
+bool consumer_reset_for_source_reconnect(struct consumer *, int64_t now, struct js_failure *);
 /* Returns true if a tier has to download something before consumer_reset can compare `seq` with the start
  * time. The consumer then asks for a turn after the download has ended or stalled. */
 bool consumer_reset_waits(struct consumer *, uint64_t seq);
@@ -336,8 +336,8 @@ void consumer_unpin(struct consumer *, int64_t now);
 /* Returns true while num_pending or the key index is being computed, which takes several turns on a large
  * stream. */
 bool consumer_counting(const struct consumer *);
-/* Returns true if the last count from scratch could not read the stream, so that num_pending is unknown. */
-bool consumer_count_has_failed(const struct consumer *);
+/* Returns true if the last full recount could not read the stream, so that num_pending is unknown. */
+bool consumer_num_pending_is_unknown(const struct consumer *);
 /* Counts the newest messages. Returns true if an info would now be exact; otherwise call it again after the
  * next consumer_run. */
 bool consumer_update_count(struct consumer *, int64_t now);

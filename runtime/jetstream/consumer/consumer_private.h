@@ -127,8 +127,8 @@ struct flow {
     int64_t report_at; /* The earliest time for the next push_heartbeat_to_mirror. */
 };
 
-/* The connections that have got this leader's deliveries. A *worker* is a connection's id with the number of
- * its server's name in the top byte, or 0 if it is unknown. */
+/* Records which connection got each delivery. A `worker` value is the connection's ID, with an index into
+ * `servers` in the top byte. It is 0 if the connection is unknown. */
 struct workers {
     /* From message `first` on, first deliveries went to `worker`. The ranges are sorted by `first`. */
     struct worker_range {
@@ -136,10 +136,10 @@ struct workers {
     } *ranges;
     size_t count, cap;
     struct worker_range last; /* a copy of the last range */
-    /* Maps each message of any other delivery to its worker, in `a`. If the delivery was withheld, `b` is the
-     * `b` of its pending entry, which workers_time_out complements. */
+    /* Maps each message that `ranges` does not cover to its worker, in `a`. `b` equals the pending entry's
+     * `b` if the delivery was withheld, and its bitwise complement if the ack wait has expired. */
     struct seqmap others;
-    uint64_t withheld; /* one of the withheld messages, which does not change while it is withheld; or 0 */
+    uint64_t withheld; /* a withheld message, kept here until it is no longer withheld; or 0 */
     char *deny_entry;  /* the deny entry that withholds that message, or NULL if it is not known */
     char **servers;
     size_t server_count;
@@ -216,11 +216,12 @@ struct consumer {
     int64_t
         no_redrive_since; /* the wall time at which a redrive last deleted a letter, or this leader began */
     struct missed missed;
-    /* The last result of consumer_oldest_waiting: a message, its timestamp, and `next` at that time. */
+    /* The last result of consumer_oldest_unacked_timestamp: a message, its timestamp, and `next` at that
+     * time. */
     struct {
         uint64_t seq, next;
         int64_t ts;
-        bool is_reading; /* The store is reading the oldest message, and may evict it before the next call. */
+        bool is_reading; /* The store is still reading the oldest message from the disk. */
     } oldest;
     struct workers workers;
     /* The members of an MQTT shared subscription, by reply subject (members.c). */
@@ -229,7 +230,7 @@ struct consumer {
     uint64_t
         called_through; /* expire.c has made its last check of the pending messages up to this sequence */
     struct codec_out original; /* the restored headers of the last redriven message */
-    int64_t inherits_until;    /* Until then, failing dead letters count as the previous leader's. */
+    int64_t inherits_until;    /* Until then, dead-letter failures count as inherited. */
     bool unread;               /* no client has used the consumer since its backlog was reported */
     bool *is_calm; /* The owner's flag that lets scans for problems skip this consumer, or NULL. */
 
@@ -239,8 +240,9 @@ struct consumer {
     int64_t pinned_at; /* STORE_TIME_NONE: no client is pinned */
 
     struct flow flow;
-    uint64_t attached_epoch; /* source_epoch at the engine's creation or last consumer_reattach */
-    bool was_attached;       /* consumer_reattach has run on this engine. */
+    uint64_t attached_epoch; /* stream_epoch_fingerprint at the engine's creation or last
+                                consumer_reset_for_source_reconnect */
+    bool was_attached;       /* consumer_reset_for_source_reconnect has run on this engine. */
     int64_t bound_at;        /* when `bound` has last changed */
     bool bound;
     bool blocked;              /* a delivery met backpressure, and consumer_resume has not been called */
@@ -317,8 +319,8 @@ static inline const struct seqmap *remarked(const struct consumer *c, enum remar
 {
     return remarks_of(&state_of(c)->remarks, kind);
 }
-/* Makes scans for problems visit the consumer again. Call it whenever consumer_is_calm may turn false. */
-static inline void end_calm(const struct consumer *c)
+/* Makes the scans for problems visit the consumer again. Call it whenever a problem may arise. */
+static inline void enable_problem_scans(const struct consumer *c)
 {
     if (c->is_calm != NULL)
         *c->is_calm = false;
@@ -328,7 +330,7 @@ static inline bool awaits_reset(const struct consumer *c)
     return remarked(c, REMARK_LOST)->count > 0;
 }
 /* Returns the number of messages that have expired without a delivery, and await their dead letters. */
-size_t dead_letters_undelivered(const struct consumer *);
+size_t dead_letters_count_never_delivered(const struct consumer *);
 /* Messages that have expired undelivered do not count, so that expiry takes no capacity from the workers. */
 static inline bool is_at_ack_limit(const struct consumer *c)
 {
@@ -336,7 +338,7 @@ static inline bool is_at_ack_limit(const struct consumer *c)
     if (most < 0 && c->sink->ack_limit != NULL)
         most = c->sink->ack_limit(c->ctx, &c->config);
     return most > 0 && consumer_state_unacked(state_of(c)) >=
-                           (uint64_t)most + (c->dead != NULL ? dead_letters_undelivered(c) : 0);
+                           (uint64_t)most + (c->dead != NULL ? dead_letters_count_never_delivered(c) : 0);
 }
 /* Returns true if deliveries go through the key index. Messages may still be parked there after an update has
  * removed midge.order_by. */
@@ -445,8 +447,8 @@ bool has_filter(const struct consumer *);
 uint64_t num_pending(const struct consumer *);
 /* Returns num_pending, or an upper bound of it while the count is incomplete. */
 uint64_t num_pending_at_most(const struct consumer *);
-/* Subtracts a message that was delivered, skipped or removed from the count `ahead`. */
-void count_decrement_ahead(struct consumer *, uint64_t seq);
+/* Subtracts a delivered, skipped or removed message from the count of undelivered ones (`ahead`). */
+void count_decrement_undelivered(struct consumer *, uint64_t seq);
 /* Restarts the count from scratch and takes its first step. */
 void count_restart(struct consumer *);
 /* Takes the next step of the count. Returns true if the count is complete. */
@@ -503,7 +505,7 @@ void order_delivered(struct consumer *, const struct candidate *, int64_t now);
 void order_forget(struct consumer *, uint64_t seq);
 /* Returns true if a message that has left the stream stays pending, because a worker still has it and its key
  * must stay blocked. */
-bool order_outlasts_removal(struct consumer *, uint64_t seq, int64_t now);
+bool order_keep_removed_message_pending(struct consumer *, uint64_t seq, int64_t now);
 void order_free(struct consumer *);
 /* Returns whether waiting messages have used up the look-ahead. */
 bool order_is_full(const struct consumer *);
@@ -531,8 +533,8 @@ void redrive_free(struct consumer *);
 struct redriven {
     struct seqmap unseen; /* held messages whose dead letters the redrive has not met so far */
     uint64_t next_seq;    /* where the next request of that redrive starts */
-    /* The acks whose confirmations wait for the cleanup: the sequences of the dead letter and the message,
-     * and the reply subject after its length. */
+    /* The ack confirmations that wait for a dead letter's deletion. Each has the sequences of the dead letter
+     * and the message, and a length-prefixed reply subject. */
     struct byte_buf unconfirmed;
 };
 void redriven_open(struct consumer *);
@@ -542,19 +544,19 @@ void redriven_list_held(struct consumer *);
 /* Reports that a message was acknowledged or has a new dead letter, so that the dead letter which was kept
  * for it can be deleted. */
 void redriven_finished(struct consumer *, uint64_t seq, int64_t now);
-/* Reports that the stream has removed a redriven message. Its dead letter is then never deleted, unless a
- * worker has the message and `may_finish` it with an ack. */
+/* Handles the stream's removal of a redriven message. Its dead letter is then kept for good, unless
+ * `may_finish` says that a worker has the message and may still acknowledge it. */
 void redriven_removed(struct consumer *, uint64_t seq, bool may_finish, int64_t now);
 /* Records an ack of a message that may already have a dead letter, so that a redrive skips that letter. `ts`
  * is the message's timestamp. */
 void redriven_note_late_ack(struct consumer *, uint64_t seq, int64_t ts, int64_t now);
 /* Delays the confirmation of an ack until the dead letter `letter` is deleted, because deleting the consumer
  * first would leave that letter behind. Returns false if the letter is not to be deleted. */
-bool redriven_hold_confirmation(struct consumer *, uint64_t letter, uint64_t seq, slice reply);
+bool redriven_delay_ack_reply(struct consumer *, uint64_t letter, uint64_t seq, slice reply);
 /* Returns the sequence of the dead letter that is still kept for a redriven message, or 0. */
-uint64_t redriven_letter_of(const struct consumer *, uint64_t seq);
+uint64_t redriven_dead_letter_sequence(const struct consumer *, uint64_t seq);
 /* Sends the held confirmations whose dead letters are deleted, or `all` of them. */
-void redriven_confirm(struct consumer *, bool all);
+void redriven_send_delayed_ack_replies(struct consumer *, bool all);
 /* Reports that the consumer sequences begin again. */
 void redriven_reset(struct consumer *);
 
@@ -582,34 +584,35 @@ void warnings_write(struct codec_json_writer *, const struct consumer *);
 
 /* ---- missed.c: messages that a limit has removed ---- */
 /* Counts message `seq` as missed if it is unfinished. Call it before the consumer forgets the message. */
-void missed_note_removal(struct consumer *, uint64_t seq, int64_t now);
+void missed_count_removed_message(struct consumer *, uint64_t seq, int64_t now);
 /* Counts the unfinished messages before the stream's first one as missed. Call it before skipping them. */
-void missed_note_removed_front(struct consumer *, int64_t now);
+void missed_count_before_first_sequence(struct consumer *, int64_t now);
 /* Counts as missed the messages that may have expired while the consumer had no leader. */
-void missed_note_leader_change(struct consumer *, int64_t now);
+void missed_count_expired_while_leaderless(struct consumer *, int64_t now);
 
 /* ---- workers.c: which connection has a message ---- */
 uint64_t worker_of_request(struct consumer *, const struct consumer_request *);
-void workers_add(struct consumer *, uint64_t seq, bool is_in_order, uint64_t worker);
+void workers_record_delivery_slow_path(struct consumer *, uint64_t seq, bool is_in_order, uint64_t worker);
 /* Records the worker of a delivery. `is_in_order` says that it is the first delivery of the cursor's message.
  */
-static inline void workers_note(struct consumer *c, uint64_t seq, bool is_in_order, uint64_t worker)
+static inline void workers_record_delivery(struct consumer *c, uint64_t seq, bool is_in_order,
+                                           uint64_t worker)
 {
     if (!is_in_order || worker != c->workers.last.worker || seq < c->workers.last.first)
-        workers_add(c, seq, is_in_order, worker);
+        workers_record_delivery_slow_path(c, seq, is_in_order, worker);
 }
 /* Writes the JSON member `worker` for a pending message, if this leader knows its worker. With the sequence 0
  * it writes `last_worker`, the worker that most recently got a new message. */
-void workers_write(struct codec_json_writer *, const struct consumer *, uint64_t seq);
-/* Notes that no receiver may get the message, which is now pending or still the next one. `r` is the last
- * pull that it was offered to, or NULL. */
-void workers_withhold(struct consumer *, const struct store_msg *, const struct request *r);
-bool is_withheld(const struct consumer *, uint64_t seq);
-/* Notes that the backoff of a pending message follows the end of its ack wait, and not a NAK. */
-void workers_time_out(struct consumer *, uint64_t seq);
+void workers_write_json_for_message(struct codec_json_writer *, const struct consumer *, uint64_t seq);
+/* Records that deny lists keep the message from every receiver. The message is pending or is the next one.
+ * `r` is the last pull that it was offered to, or NULL. */
+void workers_record_denied_delivery(struct consumer *, const struct store_msg *, const struct request *r);
+bool is_withheld_by_deny_list(const struct consumer *, uint64_t seq);
+/* Records that a pending message is delayed because its ack wait has expired, and not because of a NAK. */
+void workers_record_ack_timeout(struct consumer *, uint64_t seq);
 /* Returns the oldest message whose ack wait has run out without any reply of its worker, and that was not
  * delivered again since. Returns 0 if there is none among the oldest pending messages. */
-uint64_t oldest_timed_out(const struct consumer *);
+uint64_t oldest_message_past_ack_wait(const struct consumer *);
 /* Returns the entry of the pull's deny list that covers the subject, or an empty slice. */
 slice deny_entry_of(const struct request *, slice subject);
 /* Forgets all deliveries. The workers of waiting pull requests stay valid. */
@@ -617,7 +620,7 @@ void workers_reset(struct consumer *);
 void workers_free(struct consumer *);
 
 /* ---- unfinished.c: the requests of unfinished.h ---- */
-void unfinished_list(struct consumer *, const struct consumer_request *, int64_t now);
+void unfinished_reply_with_message_list(struct consumer *, const struct consumer_request *, int64_t now);
 /* Handles an ack that skips a message or makes it a dead letter, and returns false for any other payload.
  * `is_outdated` says that the ack subject is that of an earlier delivery. */
 bool unfinished_skip_or_dead_letter(struct consumer *, const struct consumer_request *, uint64_t seq,
@@ -731,7 +734,7 @@ void retry(struct consumer *, uint64_t seq, int64_t now);
  * then. */
 void delay_redelivery(struct consumer *, uint64_t seq, int64_t wait, int64_t now);
 /* Delays a failed message by midge.backoff. Returns false if that does not apply to it. */
-bool back_off(struct consumer *, uint64_t seq, int64_t now);
+bool delay_redelivery_by_backoff(struct consumer *, uint64_t seq, int64_t now);
 /* Like retry, for a reason that the delivery time does not show, such as a NAK. Records it in the state. */
 void retry_early(struct consumer *, uint64_t seq, int64_t now);
 /* Queues the messages that retry_early has recorded, in their order, after a restart or a change of
@@ -765,17 +768,17 @@ void push_heartbeat(struct consumer *, int64_t now);
 /* Returns true, and makes its mirror or source attach again, if the consumer takes no acks although an update
  * has given the stream interest retention. The consumer then keeps the messages for its successor. */
 bool push_force_reattach(struct consumer *);
-/* Returns a number that changes with the stream's Raft group, and with each restart (epochs.h). */
-uint64_t source_epoch(const struct consumer *);
-/* Sends a mirror a heartbeat, which describes the stream but which steady deliveries would postpone. Call it
- * when there is nothing to deliver. */
+/* Returns a number that changes when the stream gets another Raft group or a new epoch (epochs.h). */
+uint64_t stream_epoch_fingerprint(const struct consumer *);
+/* Sends a mirror the heartbeat that describes the stream. Steady deliveries would postpone the usual
+ * heartbeat, so call this whenever there is nothing to deliver. */
 void push_heartbeat_to_mirror(struct consumer *, int64_t now);
-/* Sends a flow control request to the reader of a mirror's or source's durable consumer, if none is open. The
- * replies show another site that this reader is alive. */
-void push_check_reader(struct consumer *, int64_t now);
+/* Sends a flow control request to a mirror or source, unless one is outstanding. The count of replies shows a
+ * second mirror or source that this durable consumer is in use. */
+void push_probe_source_liveness(struct consumer *, int64_t now);
 /* Returns true if the consumer feeds a mirror or source, and must wait before it reveals sequence `seq` (0:
  * its position), because an earlier removal is not durable yet. The consumer then runs again soon. */
-bool undo_must_delay_source(struct consumer *, uint64_t seq, int64_t now);
+bool undo_must_hide_unsynced_removal(struct consumer *, uint64_t seq, int64_t now);
 void send_heartbeat(struct consumer *, slice to);
 /* Returns the time, `now` or later, at which replay and the rate limit allow the message. */
 int64_t pace(struct consumer *, const struct store_msg *, size_t size, int64_t now);
@@ -786,9 +789,9 @@ void reset_pace(struct consumer *, int64_t now);
 /* ---- removal.c ---- */
 /* Drops the pending messages that the stream no longer has. */
 void check_floor(struct consumer *, int64_t now);
-/* Drops a message that has stayed pending after it left the stream, and returns false for any other. Call it
- * when no worker has the message any more. */
-bool forget_if_gone(struct consumer *, uint64_t seq, int64_t now);
+/* Drops a pending message that the stream has removed, and returns whether it has done so. Call it when no
+ * worker has the message any more. */
+bool drop_pending_message_if_removed(struct consumer *, uint64_t seq, int64_t now);
 /* Drops the removed messages that were delivered under earlier filters. */
 void check_refiltered(struct consumer *, int64_t now);
 
@@ -836,7 +839,7 @@ void undo_note_position(struct consumer *);
  * fail. */
 void undo_note_start(struct consumer *, uint64_t at, bool resumes);
 /* Records that a client has acknowledged the messages first..last, in case a rollback restores them. */
-void undo_acknowledged(struct consumer *, uint64_t first, uint64_t last);
+void undo_record_acked_range(struct consumer *, uint64_t first, uint64_t last);
 /* Frees the records of removals that are durable. */
 void undo_trim(struct consumer *);
 /* After a rollback, tracks the messages again that are back in the stream. */

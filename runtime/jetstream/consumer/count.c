@@ -57,14 +57,14 @@ uint64_t num_pending_at_most(const struct consumer *c)
     return known && matches < most ? matches : most;
 }
 
-void count_decrement_ahead(struct consumer *c, uint64_t seq)
+void count_decrement_undelivered(struct consumer *c, uint64_t seq)
 {
     c->ahead -= c->ahead > 0;
     if (c->foreign.count > 0)
         seqmap_remove(&c->foreign, seq);
 }
 
-static bool note_redriven_for_other(void *ctx, uint64_t seq, slice consumer, slice subject)
+static bool record_redrive_for_other_consumer(void *ctx, uint64_t seq, slice consumer, slice subject)
 {
     struct consumer *c = ctx;
     bool is_own = !c->config.direct && !c->config.sourcing && slice_eq(consumer, name_of(c));
@@ -74,11 +74,12 @@ static bool note_redriven_for_other(void *ctx, uint64_t seq, slice consumer, sli
 }
 
 /* Adds the matching messages after the sequence `counted`, through the stream's last one, to the count. */
-static void add_to_count(struct consumer *c, uint64_t matches)
+static void add_to_undelivered_count(struct consumer *c, uint64_t matches)
 {
     uint64_t last = stream_last_seq(c);
     if (matches > 0 && c->stream->each_copy != NULL)
-        (void)c->stream->each_copy(c->stream->owner, first_uncounted(c), last, note_redriven_for_other, c);
+        (void)c->stream->each_copy(c->stream->owner, first_uncounted(c), last,
+                                   record_redrive_for_other_consumer, c);
     c->ahead += matches;
     c->counted = last;
 }
@@ -93,7 +94,7 @@ static enum store_rc count_some(struct consumer *c)
     if (rc == STORE_MORE)
         make_ready(c);
     if (rc == STORE_OK)
-        add_to_count(c, c->cursor.count);
+        add_to_undelivered_count(c, c->cursor.count);
     return rc;
 }
 
@@ -133,7 +134,7 @@ bool more_to_come(const struct consumer *c)
     return c->lasts.stale || (c->ahead + c->lasts.left > 0 && c->stream->visible < stream_last_seq(c));
 }
 
-bool consumer_count_has_failed(const struct consumer *c)
+bool consumer_num_pending_is_unknown(const struct consumer *c)
 {
     return c->count_has_failed;
 }
@@ -170,7 +171,7 @@ bool count_new(struct consumer *c)
         return true;
     if (has_filter(c) && last - c->counted <= ONE_BY_ONE &&
         count_by_reading(c, c->counted + 1, last, &count)) {
-        add_to_count(c, count);
+        add_to_undelivered_count(c, count);
         return true;
     }
     c->cursor = (struct store_cursor){0};
@@ -181,7 +182,7 @@ bool count_new(struct consumer *c)
 bool consumer_update_count(struct consumer *c, int64_t now)
 {
     catch_up(c, now);
-    if (undo_must_delay_source(c, 0, now))
+    if (undo_must_hide_unsynced_removal(c, 0, now))
         return false;
     /* While the storage tier is unreachable, the info may show an upper bound. But the reply to a create
      * request needs the true start and the true length of a last_per_subject list, by which clients detect

@@ -86,8 +86,8 @@ static bool begins(slice line, const char *prefix)
     return line.len >= len && strncasecmp((const char *)line.ptr, prefix, len) == 0;
 }
 
-/* Returns whether the line has a control header's name, after any number of prefixes. A dead letter adds one
- * prefix to such a line and a redrive removes one, so only a control header becomes one again. */
+/* Returns whether the line names a control header, after any number of escape prefixes. A dead letter adds
+ * one prefix to such a line and a redrive removes one, which restores the original name. */
 static bool is_control_header(slice line)
 {
     while (begins(line, COPY_PREFIX))
@@ -105,7 +105,7 @@ static void put_original(struct codec_out *out, slice block)
         slice line = header_lines_next(&block);
         if (line.len == 0 || copy_action_for(COPY_DEAD_LETTER, line, NULL) == COPY_DROP)
             continue;
-        /* A line after a bare LF was no header, so it gets a second prefix, which a redrive leaves. */
+        /* Text after a bare LF was not a header. It gets two prefixes, because a redrive removes one. */
         for (int n = is_control_header(line) ? 1 + header_line_follows_bare_lf(whole, line) : 0; n > 0; n--)
             codec_out_put(out, SLICE_LIT(COPY_PREFIX));
         codec_out_put(out, line);
@@ -175,7 +175,7 @@ bool dead_copy_is_signed(slice hdr, slice data, const struct dead_origin *o)
            sodium_memcmp(given.ptr, text, SIGNATURE_TEXT) == 0;
 }
 
-bool dead_copy_is_unchecked(slice hdr)
+bool dead_copy_has_unverified_publisher(slice hdr)
 {
     slice value;
     return codec_headers_get_unchecked(hdr, SLICE_LIT(OURS "Unchecked"), &value) ||
@@ -259,7 +259,7 @@ void dead_copy_read_origin(slice hdr, slice *stream, slice *consumer)
     *consumer = value_of(hdr, OURS "Consumer");
 }
 
-bool dead_copy_is_from_other_site(slice hdr, const struct dead_origin *o)
+bool dead_copy_has_other_account_or_domain(slice hdr, const struct dead_origin *o)
 {
     return slice_eq(value_of(hdr, OURS "Consumer"), o->consumer) &&
            slice_eq(value_of(hdr, OURS "Stream"), o->stream) &&
@@ -326,7 +326,8 @@ slice dead_copy_addressee(slice hdr)
     return end == NULL ? SLICE_EMPTY : slice_first(rest, (size_t)(end - rest.ptr));
 }
 
-enum store_rc dead_copy_skip_redriven(struct store *s, struct store_filter filter, struct store_msg *m)
+enum store_rc dead_copy_rewind_to_non_redriven_msg(struct store *s, struct store_filter filter,
+                                                   struct store_msg *m)
 {
     enum store_rc rc = STORE_OK;
     while (rc == STORE_OK && dead_copy_addressee(m->hdr).len > 0)

@@ -48,15 +48,15 @@ struct dead_letter_view {
 /* Returns true if the headers are those of a valid dead letter of the consumer that `origin` names. */
 bool dead_copy_read(slice hdr, const struct dead_origin *origin, struct dead_letter_view *);
 
-/* Returns true if the dead letter has the signature of `origin`. That covers all that a redrive uses. It
- * returns false on allocation failure. */
+/* Returns true if the dead letter has a valid signature of `origin`. The signature covers all that a redrive
+ * uses. Returns false on allocation failure. */
 bool dead_copy_is_signed(slice hdr, slice data, const struct dead_origin *origin);
 /* Returns true if the dead letter has reached its stream on a path that does not check its publisher: through
- * a source, a stream import, or from a hub (targets_mark_letter_unverified). */
-bool dead_copy_is_unchecked(slice hdr);
+ * a source, a stream import, or from a hub (targets_mark_dead_letter_unverified). */
+bool dead_copy_has_unverified_publisher(slice hdr);
 
 /* Returns true if the headers name the stream and consumer of `origin`, but another account or domain. */
-bool dead_copy_is_from_other_site(slice hdr, const struct dead_origin *origin);
+bool dead_copy_has_other_account_or_domain(slice hdr, const struct dead_origin *origin);
 
 /* Returns true if `text` is the dead letter's reason, or a part of its detail. The empty text always is. */
 bool dead_copy_has_reason(slice hdr, slice text);
@@ -78,7 +78,7 @@ void dead_copy_redrive_headers(struct codec_out *, const struct dead_letter_view
 slice dead_copy_addressee(slice hdr);
 /* While *m is a redriven message, replaces it by the previous match. Returns STORE_NOT_FOUND if there is
  * none, or the store's error. Unlike the other functions, it runs on the store's thread. */
-enum store_rc dead_copy_skip_redriven(struct store *, struct store_filter, struct store_msg *m);
+enum store_rc dead_copy_rewind_to_non_redriven_msg(struct store *, struct store_filter, struct store_msg *m);
 /* Returns the timestamp of a redriven message's original, or 0 if its ID does not show one. */
 int64_t dead_copy_original_time(slice hdr);
 /* Returns the subject that a redriven message is to be stored under, or an empty slice. */

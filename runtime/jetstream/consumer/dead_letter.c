@@ -65,7 +65,7 @@ static void run_at(struct consumer *c, int64_t at)
 
 /* ---- the queues ---- */
 
-static void note_letter_in_flight(struct dead_letters *d, uint64_t seq)
+static void record_dead_letter_in_flight(struct dead_letters *d, uint64_t seq)
 {
     seqmap_put(&d->sent, seq);
     seq_queue_push(&d->flights, seq);
@@ -82,7 +82,7 @@ static bool end_flight(struct dead_letters *d, uint64_t seq)
     return true;
 }
 
-static int64_t first_deadline(struct dead_letters *d)
+static int64_t earliest_pub_ack_deadline(struct dead_letters *d)
 {
     return d->sent.count > 0 ? seqmap_get(&d->sent, seq_queue_peek(&d->flights))->b : CONSUMER_IDLE;
 }
@@ -112,7 +112,7 @@ static void open_queues(struct consumer *c)
     if (c->dead == NULL) {
         c->dead = must_calloc(1, sizeof *c->dead);
         c->dead->incomplete = true;
-        end_calm(c);
+        enable_problem_scans(c);
     }
 }
 
@@ -141,7 +141,7 @@ size_t dead_letters_count(const struct consumer *c)
     return c->dead != NULL ? count_marked(c->dead) : 0;
 }
 
-size_t dead_letters_undelivered(const struct consumer *c)
+size_t dead_letters_count_never_delivered(const struct consumer *c)
 {
     return c->dead->undelivered.count;
 }
@@ -184,7 +184,7 @@ void dead_letters_restart(struct consumer *c)
 /* Creates the key with which the consumer signs its dead letters, unless it has one. Returns false on
  * failure.
  */
-static bool make_secret(struct consumer *c, int64_t now)
+static bool ensure_signing_key(struct consumer *c, int64_t now)
 {
     uint8_t text[32];
     if (remark_on(c, REMARK_LETTERS, LETTERS_SECRET).text.len > 0)
@@ -201,7 +201,7 @@ static bool mark_and_queue(struct consumer *c, uint64_t dseq, uint64_t seq, int6
     c->sink->random(c->ctx, &random, sizeof random);
     mark -= (1 + random % (CONSUMER_NONCES - 1)) * CONSUMER_NONCE_UNIT;
     /* The signing key is saved with the message's mark. After a failure here, `publish` tries again. */
-    (void)make_secret(c, now);
+    (void)ensure_signing_key(c, now);
     if (!decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, dseq, seq, 1, mark}, now))
         return false;
     dequeue(c, seq);
@@ -322,7 +322,7 @@ static void hold(struct consumer *c, uint64_t seq, int64_t now)
 {
     uint64_t dseq = seqmap_get(&state_of(c)->pending, seq)->a;
     (void)decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, dseq, seq, 1, CONSUMER_HELD}, now);
-    /* A CONSUMER_HELD message keeps a reason only if its dead letter has no body. max_age then spares it. */
+    /* Only a held message whose dead letter lacks the body keeps a reason, which exempts it from max_age. */
     slice reason = is_omitted(c->dead, seq) ? SLICE_LIT("omitted") : SLICE_EMPTY;
     (void)remark(c, (struct remark){.kind = REMARK_REASON, .key = seq, .text = reason}, now);
     redriven_finished(c, seq, now);
@@ -437,7 +437,7 @@ static const char *publish(struct consumer *c, struct store_msg *m, int64_t mark
 {
     struct dead_letters *d = c->dead;
     uint8_t text[KEY_TEXT_MAX], subject[CONSUMER_SETTING_TEXT_MAX + KEY_TEXT_MAX];
-    if (!restore_headers(c, m) || !make_secret(c, now))
+    if (!restore_headers(c, m) || !ensure_signing_key(c, now))
         return "out of memory";
     if (dead_copy_hops(m->hdr) >= DEAD_HOPS_MAX)
         return "the message has been a dead letter 16 times, which looks like a loop";
@@ -452,7 +452,7 @@ static const char *publish(struct consumer *c, struct store_msg *m, int64_t mark
                                           .data = data,
                                           .seq = m->seq};
     if (codec_out_ok(&hdr))
-        note_letter_in_flight(d, copy.seq);
+        record_dead_letter_in_flight(d, copy.seq);
     enum consumer_verdict v =
         codec_out_ok(&hdr) ? c->sink->dead_letter(c->ctx, &copy) : CONSUMER_BACKPRESSURE;
     free(hdr.ptr);
@@ -539,13 +539,13 @@ void dead_letters_run(struct consumer *c, int64_t now, unsigned budget)
     struct dead_letters *d = c->dead;
     if (d->incomplete)
         queue_marked(c);
-    while (first_deadline(d) <= now)
+    while (earliest_pub_ack_deadline(d) <= now)
         fail(c, seq_queue_peek(&d->flights), "no stream acknowledged the copy within 5s", now);
     /* A consumer whose creation fails on the disk must leave no dead letter. */
     bool can_send = consumer_store_is_created(c->store);
     for (uint64_t seq; can_send && budget > 0 && (seq = next_to_send(d, now)) > 0; budget--)
         can_send = send_dead_letter(c, seq, now);
-    run_at(c, first_deadline(d));
+    run_at(c, earliest_pub_ack_deadline(d));
     /* This timer is a fallback. consumer_fetched resumes the work earlier, unless the stream's replica
      * lags. */
     if (!can_send || d->incomplete)

@@ -11,7 +11,7 @@ static struct permissions *compile(const struct permission_entry *entries, size_
     return permissions_new(&(struct permissions_config){.subscribe.deny = {entries, count}}, NULL);
 }
 
-struct permissions *denials_read(slice hdr)
+struct permissions *denials_parse_from_headers(slice hdr)
 {
     struct permission_entry entries[ENTRIES_MAX];
     size_t count = 0;

@@ -13,6 +13,6 @@
 /* Returns permissions whose subscribe deny list has the entries in the headers, or NULL if the headers have
  * none. The caller gives the reference back. The requester can add headers of its own, so an invalid entry,
  * or more of them than a server sends, denies everything. */
-struct permissions *denials_read(slice hdr);
+struct permissions *denials_parse_from_headers(slice hdr);
 
 #endif

@@ -13,12 +13,14 @@ static int64_t least(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-/* Returns the last age at which a dead letter can be made before max_age removes the message, or 0. A work
- * queue or an interest stream waits for the dead letter (stream/jobs.h). */
-static int64_t last_expiry_age(const struct consumer *c)
+/* Returns the highest age at which a message can still become a dead letter before max_age removes it, or 0.
+ * A work queue or interest stream waits for the dead letter (stream/jobs.h). */
+static int64_t latest_age_for_dead_letter(const struct consumer *c)
 {
     int64_t age = span(c->stream->config->max_age);
-    return stream_expiry_waits(c->stream->config) ? age : age - least(age / 10 + NS_PER_SECOND, age / 4);
+    return stream_max_age_awaits_dead_letters(c->stream->config)
+               ? age
+               : age - least(age / 10 + NS_PER_SECOND, age / 4);
 }
 
 /* Returns the age at which an undelivered message becomes a dead letter. If max_age does not wait for that, a
@@ -32,12 +34,12 @@ int64_t expire_after(const struct consumer *c)
         return 0;
     if (age <= 0)
         return given > 0 ? given : 0;
-    if (stream_expiry_waits(s))
+    if (stream_max_age_awaits_dead_letters(s))
         return given > 0 ? least(given, age) : age;
     int64_t backlog =
         num_pending(c) < (uint64_t)(age / LETTER_NS) ? (int64_t)num_pending(c) * LETTER_NS : age;
     int64_t latest =
-        last_expiry_age(c) - backlog - (given > 0 ? 0 : least(span(c->config.ack_wait), age / 10));
+        latest_age_for_dead_letter(c) - backlog - (given > 0 ? 0 : least(span(c->config.ack_wait), age / 10));
     latest = latest > age - age / 2 ? latest : age - age / 2;
     return given > 0 ? least(given, latest) : latest;
 }
@@ -94,7 +96,7 @@ static int64_t expire_redeliveries(struct consumer *c, int64_t now, unsigned bud
 static int64_t dead_letter_expiring_deliveries(struct consumer *c, int64_t now, unsigned budget)
 {
     const struct seqmap_entry *e;
-    if (c->stream->config->max_age <= 0 || stream_expiry_waits(c->stream->config))
+    if (c->stream->config->max_age <= 0 || stream_max_age_awaits_dead_letters(c->stream->config))
         return CONSUMER_IDLE;
     while ((e = seqmap_after(&state_of(c)->pending, c->called_through)) != NULL) {
         uint64_t seq = e->key;
@@ -104,7 +106,8 @@ static int64_t dead_letter_expiring_deliveries(struct consumer *c, int64_t now, 
         enum store_rc rc = load_pending(c, seq, &m, now);
         if (rc != STORE_OK && rc != STORE_NOT_FOUND)
             return now + RETRY;
-        int64_t due = rc == STORE_OK ? monotonic_of(c->stream, wrap_add(m.ts, last_expiry_age(c))) : 0;
+        int64_t due =
+            rc == STORE_OK ? monotonic_of(c->stream, wrap_add(m.ts, latest_age_for_dead_letter(c))) : 0;
         if (due > now)
             return due;
         if (rc == STORE_OK && awaits_ack(c, seq) != NULL && remark_on(c, REMARK_KEPT, seq).a == 0)

@@ -66,7 +66,7 @@ static struct consumer_position passed_position(const struct consumer_state *s)
                                       : s->delivered;
 }
 
-/* A message that has left the stream stays pending only to hold its key, and does not count. */
+/* A removed message that stays pending only to block its ordering key does not count. */
 static uint64_t shown_ack_pending(const struct consumer_state *s)
 {
     const uint64_t unacked = consumer_state_unacked(s), gone = remarks_of(&s->remarks, REMARK_GONE)->count;
@@ -110,7 +110,7 @@ static void put_progress(struct codec_json_writer *w, struct consumer_figures f)
     codec_json_put_uint(w, "num_pending", f.pending);
 }
 
-static void bring_up_to_date(struct consumer *c, int64_t now)
+static void refresh_consumer_for_info(struct consumer *c, int64_t now)
 {
     catch_up(c, now);
     (void)waiting_sweep(c, false, now);
@@ -119,11 +119,11 @@ static void bring_up_to_date(struct consumer *c, int64_t now)
 
 struct consumer_figures consumer_monitor_figures(struct consumer *c, int64_t now)
 {
-    bring_up_to_date(c, now);
+    refresh_consumer_for_info(c, now);
     struct consumer_figures f = consumer_figures_of(c, true);
     f.is_unread = awaits_reset(c) || is_unread(c, now);
-    f.missed = consumer_missed(c);
-    f.oldest_waiting = consumer_oldest_waiting(c);
+    f.missed = consumer_missed_message_count(c);
+    f.oldest_waiting = consumer_oldest_unacked_timestamp(c);
     return f;
 }
 
@@ -135,7 +135,7 @@ static void put_order_and_dead_letter_info(struct codec_json_writer *w, struct c
         dead_letters_write(w, c);
 }
 
-void consumer_monitor_features_write(struct codec_json_writer *w, struct consumer *c)
+void consumer_write_order_and_dead_letters(struct codec_json_writer *w, struct consumer *c)
 {
     put_order_and_dead_letter_info(w, c, true);
 }
@@ -154,7 +154,7 @@ static void put_beginning(struct codec_json_writer *w, const struct consumer *c)
 static void write_info_fields(struct codec_json_writer *w, struct consumer *c, slice cluster, int64_t now,
                               bool config, bool begins, bool monitors)
 {
-    bring_up_to_date(c, now);
+    refresh_consumer_for_info(c, now);
     codec_json_put_string(w, "stream_name", c->stream->config->name);
     codec_json_put_string(w, "name", name_of(c));
     js_time_put(w, "created", c->created);
@@ -185,7 +185,7 @@ void consumer_info_write(struct codec_json_writer *w, struct consumer *c, slice 
     write_info_fields(w, c, cluster, now, true, false, false);
     if (c->config.sourcing && c->flow.replies > 0) /* Only source/rival.c reads this field. */
         codec_json_put_uint(w, "midge_replies", c->flow.replies);
-    push_check_reader(c, now);
+    push_probe_source_liveness(c, now);
     c->is_new = false;
 }
 

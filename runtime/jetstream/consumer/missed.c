@@ -15,8 +15,8 @@ static bool has_stream_limit(const struct stream_config *s)
            (s->discard == STORE_DISCARD_OLD && (s->max_msgs > 0 || s->max_bytes > 0));
 }
 
-/* MQTT's streams count their losses by session. */
-static bool counts_removals(const struct consumer *c)
+/* MQTT's streams are left out, because they count lost messages for each session. */
+static bool should_count_missed_messages(const struct consumer *c)
 {
     const struct stream_config *s = c->stream->config;
     return (c->settings.dead_letter.len > 0 || (c->config.durable_name.len > 0 && !c->config.direct)) &&
@@ -45,7 +45,7 @@ static int count(struct consumer *c, uint64_t messages, bool are_lost, int64_t n
     struct missed *m = &c->missed;
     const bool warns = !is_replaced_value(c);
     m->count += warns ? messages : 0;
-    end_calm(c);
+    enable_problem_scans(c);
     if (warns && are_lost)
         m->lost_at = now > 0 ? now : 1;
     if (c->settings.dead_letter.len == 0)
@@ -57,7 +57,7 @@ static int count(struct consumer *c, uint64_t messages, bool are_lost, int64_t n
     return warns ? 2 : 1;
 }
 
-static bool is_in_first_attempt(const struct consumer *c, uint64_t seq)
+static bool is_first_delivery_awaiting_ack(const struct consumer *c, uint64_t seq)
 {
     return awaits_ack(c, seq) != NULL && redeliveries_of(c, seq) == 0 && !seq_queue_has(&c->again, seq) &&
            remark_on(c, REMARK_DELAYED, seq).a == 0;
@@ -74,16 +74,16 @@ static bool is_unfinished(const struct consumer *c, uint64_t seq)
 }
 
 /* Returns whether the removal counts as a missed message. A rollback may have undone it already. */
-static bool is_missed(const struct consumer *c, uint64_t seq)
+static bool is_removed_before_ack(const struct consumer *c, uint64_t seq)
 {
     slice subject;
-    return counts_removals(c) && is_unfinished(c, seq) &&
+    return should_count_missed_messages(c) && is_unfinished(c, seq) &&
            (c->stream->lost_from == 0 || store_subject_at(c->stream->store, seq, &subject) != STORE_OK);
 }
 
-bool missed_includes(const struct consumer *c, uint64_t seq)
+bool missed_count_includes_message(const struct consumer *c, uint64_t seq)
 {
-    return c->stream->evicted && is_missed(c, seq) && !is_replaced_value(c);
+    return c->stream->evicted && is_removed_before_ack(c, seq) && !is_replaced_value(c);
 }
 
 void missed_subtract_restored(struct consumer *c, uint64_t messages)
@@ -98,33 +98,33 @@ void missed_subtract_restored(struct consumer *c, uint64_t messages)
         m->lost_at = 0;
 }
 
-void missed_note_removal(struct consumer *c, uint64_t seq, int64_t now)
+void missed_count_removed_message(struct consumer *c, uint64_t seq, int64_t now)
 {
-    if (!is_missed(c, seq))
+    if (!is_removed_before_ack(c, seq))
         return;
     const uint64_t before = c->missed.count;
     if (seq > c->missed.through && seq < store_trusted_first(c->stream->store))
         c->missed.through = seq;
-    int level = count(c, 1, keeps_interest(c) || !is_in_first_attempt(c, seq), now);
+    int level = count(c, 1, keeps_interest(c) || !is_first_delivery_awaiting_ack(c, seq), now);
     if (seq >= c->next)
-        undo_note_missed(c, c->missed.count - before);
+        undo_record_missed_messages(c, c->missed.count - before);
     if (level > 0)
         consumer_log(c, level,
                      "has lost message %llu to a limit of its stream, " NO_DEAD_LETTER " (%llu so far)",
                      (unsigned long long)seq, (unsigned long long)c->missed.without_letter);
 }
 
-/* The subjects of the removed messages are unknown. So the consumer counts no more than its backlog, which
- * without filters includes the messages that it has not counted yet. */
-void missed_note_removed_front(struct consumer *c, int64_t now)
+/* The subjects of the removed messages are unknown, so at most the consumer's backlog counts as missed.
+ * Without filters, that backlog includes the messages that num_pending does not cover yet. */
+void missed_count_before_first_sequence(struct consumer *c, int64_t now)
 {
-    if (!counts_removals(c))
+    if (!should_count_missed_messages(c))
         return;
     const uint64_t first = store_trusted_first(c->stream->store);
     const struct seqmap *pending = &state_of(c)->pending;
     for (const struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL && e->key < first;
          e = seqmap_after(pending, e->key))
-        missed_note_removal(c, e->key, now);
+        missed_count_removed_message(c, e->key, now);
     const uint64_t from = c->next > c->missed.through ? c->next : c->missed.through + 1;
     const uint64_t backlog =
         c->ahead + (filter_of(c).count == 0 && first > c->counted ? first - c->counted : 0);
@@ -136,24 +136,24 @@ void missed_note_removed_front(struct consumer *c, int64_t now)
     const uint64_t before = c->missed.count;
     int level = count(c, messages, true, now);
     if (c->stream->evicted) /* Removals that a new leader finds are durable, and need no undo. */
-        undo_note_missed(c, c->missed.count - before);
+        undo_record_missed_messages(c, c->missed.count - before);
     if (level > 0)
         consumer_log(c, level,
                      "had not read sequences %llu to %llu, which its stream has removed " NO_DEAD_LETTER,
                      (unsigned long long)from, (unsigned long long)first - 1);
 }
 
-/* Under interest or work queue retention, missing messages can also result from the last acks before a crash.
- * So the consumer must have delivered nothing for max_age, and it raises a problem only if the stream has got
- * no message for that long either. */
-void missed_note_leader_change(struct consumer *c, int64_t now)
+/* Under interest or work queue retention, acks just before a crash can also explain missing messages. So they
+ * count as missed only if nothing was delivered for max_age, and are reported as a problem only if nothing
+ * was stored for that long either. */
+void missed_count_expired_while_leaderless(struct consumer *c, int64_t now)
 {
     const struct consumer_state *s = state_of(c);
     struct store_state st;
     const int64_t max_age = c->stream->config->max_age, expired = wall_of(c, now) - span(max_age);
     if (max_age <= 0 || (keeps_interest(c) && (s->delivered_at > expired || c->created > expired)))
         return;
-    missed_note_removed_front(c, now);
+    missed_count_before_first_sequence(c, now);
     store_state(c->stream->store, &st);
     if (keeps_interest(c) && st.last_ts > expired)
         c->missed.lost_at = 0;

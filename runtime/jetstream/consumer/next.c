@@ -35,7 +35,7 @@ void wait_for_store(struct consumer *c, enum store_rc rc, int64_t now)
 void consumer_fetched(struct consumer *c)
 {
     if (c->oldest.is_reading)
-        (void)consumer_oldest_waiting(c);
+        (void)consumer_oldest_unacked_timestamp(c);
     if (!c->fetching)
         return;
     c->fetching = false;
@@ -149,10 +149,10 @@ static enum found find_new(struct consumer *c, struct candidate *m, int64_t now)
         c->next = c->gap.before;
     enum store_rc rc = store_next(c->stream->store, filter_of(c), c->next, &m->msg, NULL);
     if (rc == STORE_OK && m->msg.seq <= visible)
-        return undo_must_delay_source(c, m->msg.seq, now) ? FOUND_WAIT : FOUND;
+        return undo_must_hide_unsynced_removal(c, m->msg.seq, now) ? FOUND_WAIT : FOUND;
     if (rc != STORE_OK && rc != STORE_EOF)
         return wait_after_failed_read(c, rc, now);
-    if (undo_must_delay_source(c, visible + 1, now))
+    if (undo_must_hide_unsynced_removal(c, visible + 1, now))
         return FOUND_WAIT;
     c->next = visible + 1;
     if (rc == STORE_EOF) {
@@ -217,7 +217,7 @@ void pass(struct consumer *c, uint64_t seq, int64_t now)
 {
     if (!in_lasts(c)) {
         c->next = seq + 1;
-        count_decrement_ahead(c, seq);
+        count_decrement_undelivered(c, seq);
         return;
     }
     lasts_remove(c, seq);

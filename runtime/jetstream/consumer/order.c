@@ -135,7 +135,7 @@ static void drop(struct consumer *c, uint64_t seq, int64_t now)
         c->sink->settled(c->ctx, 0);
 }
 
-static void record_key(struct consumer *c, uint64_t seq, uint64_t key, int64_t now)
+static void persist_ordering_key(struct consumer *c, uint64_t seq, uint64_t key, int64_t now)
 {
     if (c->settings.order_by != ORDER_BY_NOTHING) /* remark() logs a failure. */
         (void)remark(c, (struct remark){REMARK_KEY, seq, .a = key + 1, .b = (int64_t)c->order->seed}, now);
@@ -175,13 +175,13 @@ static enum found build(struct consumer *c, int64_t now)
         return FOUND_WAIT;
     }
     if (rc == STORE_NOT_FOUND && is_delivered && remark_on(c, REMARK_GONE, seq).a != 0)
-        return FOUND_GONE; /* The next step adds the removed message's recorded key. */
+        return FOUND_GONE; /* The next step indexes this message by its stored key. */
     o->read_through = seq;
     if (rc == STORE_NOT_FOUND)
         return FOUND_GONE;
     const uint64_t key = key_of(c, &m);
     if (is_delivered)
-        record_key(c, seq, key, now);
+        persist_ordering_key(c, seq, key, now);
     if (waits && !consumer_matches(c, m.subject))
         drop(c, seq, now);
     else
@@ -211,7 +211,7 @@ void order_forget(struct consumer *c, uint64_t seq)
     make_ready(c);
 }
 
-bool order_outlasts_removal(struct consumer *c, uint64_t seq, int64_t now)
+bool order_keep_removed_message_pending(struct consumer *c, uint64_t seq, int64_t now)
 {
     if (awaits_ack(c, seq) == NULL || seq_queue_has(&c->again, seq) ||
         remark_on(c, REMARK_DELAYED, seq).a != 0)
@@ -224,7 +224,7 @@ bool order_outlasts_removal(struct consumer *c, uint64_t seq, int64_t now)
 
 void order_delivered(struct consumer *c, const struct candidate *m, int64_t now)
 {
-    record_key(c, m->msg.seq, m->key, now);
+    persist_ordering_key(c, m->msg.seq, m->key, now);
     struct key_index *index = &c->order->index;
     if (m->waited)
         key_index_deliver(index, m->msg.seq);
@@ -304,8 +304,8 @@ static enum found find_message_with_free_key(struct consumer *c, struct candidat
     return FOUND_WAIT;
 }
 
-/* A message waits until the ack that has freed its key is saved. Otherwise a crash would repeat the earlier
- * message while a worker has this one. A replicated consumer holds its deliveries for its log instead. */
+/* Holds a message until the ack that has freed its key is saved. Otherwise a crash would redeliver the
+ * earlier message while a worker has this one. A replicated consumer waits for its Raft commit instead. */
 enum found order_find(struct consumer *c, struct candidate *m, int64_t now)
 {
     enum found found = find_message_with_free_key(c, m, now);

@@ -54,12 +54,12 @@ void check_readers(struct consumer *c, int64_t now)
         return;
     }
     c->unread = true;
-    end_calm(c);
+    enable_problem_scans(c);
 }
 
 /* Returns whether the next message is older than `time`. One that is not in the store's cache counts as old,
  * because it has not been written or read lately. */
-static bool is_next_older(const struct consumer *c, int64_t time)
+static bool is_next_message_older_than(const struct consumer *c, int64_t time)
 {
     struct store_msg next;
     enum store_rc rc = store_next(c->stream->store, filter_of(c), c->next, &next, NULL);
@@ -77,8 +77,8 @@ void consumer_inherit_problems(struct consumer *c, int64_t followed, int64_t now
     c->unread = now - followed >= UNREAD_AFTER && s->delivered_at < idle_before &&
                 s->acked_at < idle_before &&
                 (consumer_state_unacked(s) == 0 || longest_ack_wait(c) <= UNREAD_AFTER) &&
-                is_next_older(c, idle_before);
-    end_calm(c);
+                is_next_message_older_than(c, idle_before);
+    enable_problem_scans(c);
 }
 
 bool is_unread(const struct consumer *c, int64_t now)
@@ -161,7 +161,7 @@ static void report_withheld_message(const struct consumer *c, struct finding abo
 {
     const char *entry = c->workers.deny_entry;
     about.stamp = c->workers.withheld;
-    if (is_withheld(c, c->workers.withheld))
+    if (is_withheld_by_deny_list(c, c->workers.withheld))
         problem_report(sink, PROBLEM_MESSAGE_WITHHELD, about, "message %llu%s%.200s",
                        (unsigned long long)c->workers.withheld, entry != NULL ? ", by the deny entry " : "",
                        entry != NULL ? entry : "");
@@ -181,9 +181,11 @@ static void report_missed_messages(const struct consumer *c, int64_t now, struct
                    (unsigned long long)c->missed.count);
 }
 
-static void report_unread(const struct consumer *c, struct finding about, const struct finding_sink *sink)
+static void report_backlog_without_reader(const struct consumer *c, struct finding about,
+                                          const struct finding_sink *sink)
 {
-    const unsigned long long waiting = num_pending(c) + seq_queue_count(&c->again), seq = oldest_timed_out(c);
+    const unsigned long long waiting = num_pending(c) + seq_queue_count(&c->again),
+                             seq = oldest_message_past_ack_wait(c);
     if (seq == 0)
         problem_report(sink, PROBLEM_CONSUMER_UNREAD, about, "messages that wait: %llu", waiting);
     else
@@ -219,13 +221,13 @@ void consumer_find_problems(const struct consumer *c, int64_t now, struct findin
             (unsigned long long)num_pending(c) + seq_queue_count(&c->again),
             consumer_paused(c, now) ? "resume it" : "that stream is not connected");
     else if (is_unread(c, now))
-        report_unread(c, about, sink);
+        report_backlog_without_reader(c, about, sink);
     else if (!consumer_paused(c, now))
         find_late_acks(c, about, sink);
 }
 
 /* Each finding of consumer_find_problems needs one of these conditions to be false. */
-bool consumer_is_calm(const struct consumer *c)
+bool consumer_can_skip_problem_scan(const struct consumer *c)
 {
     const struct consumer_state *s = state_of(c);
     return !awaits_reset(c) && c->dead == NULL && c->order == NULL && !is_ordered(c) &&
@@ -233,10 +235,10 @@ bool consumer_is_calm(const struct consumer *c)
            !c->config.sourcing;
 }
 
-void consumer_check_calm(struct consumer *c, bool *is_calm)
+void consumer_bind_skip_scan_flag(struct consumer *c, bool *is_calm)
 {
     c->is_calm = is_calm;
-    *is_calm = consumer_is_calm(c);
+    *is_calm = consumer_can_skip_problem_scan(c);
 }
 
 uint64_t consumer_deliveries_of(const struct consumer *c, uint64_t seq)
@@ -244,12 +246,12 @@ uint64_t consumer_deliveries_of(const struct consumer *c, uint64_t seq)
     return redeliveries_of(c, seq) + 1;
 }
 
-uint64_t consumer_missed(const struct consumer *c)
+uint64_t consumer_missed_message_count(const struct consumer *c)
 {
     return c->missed.count;
 }
 
-int64_t consumer_oldest_waiting(struct consumer *c)
+int64_t consumer_oldest_unacked_timestamp(struct consumer *c)
 {
     const struct seqmap_entry *pending = seqmap_after(&state_of(c)->pending, 0);
     struct store_state st;
@@ -258,7 +260,7 @@ int64_t consumer_oldest_waiting(struct consumer *c)
     if (pending == NULL && num_pending(c) == 0)
         return STORE_TIME_NONE;
     store_state(c->stream->store, &st);
-    /* A consumer that has not moved needs no read, which could keep a block in the cache for good. */
+    /* Reuse the cached result if the consumer has not moved. Repeated reads would keep a block cached. */
     if (pending != NULL ? c->oldest.seq == pending->key
                         : c->oldest.seq >= st.first && c->oldest.seq >= c->next &&
                               c->oldest.next == c->next && st.num_deleted == 0)

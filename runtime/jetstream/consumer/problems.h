@@ -16,17 +16,17 @@ void consumer_inherit_problems(struct consumer *, int64_t followed, int64_t now)
 void consumer_find_problems(const struct consumer *, int64_t now, struct finding about,
                             const struct finding_sink *);
 /* Returns true if the consumer is *calm*: it has no problem, and time alone cannot give it one. */
-bool consumer_is_calm(const struct consumer *);
-/* Sets *is_calm to consumer_is_calm. The consumer clears the flag at any change that may cause a problem, so
- * the flag must outlive it. */
-void consumer_check_calm(struct consumer *, bool *is_calm);
+bool consumer_can_skip_problem_scan(const struct consumer *);
+/* Sets *is_calm to consumer_can_skip_problem_scan, and keeps the pointer. The consumer clears the flag at any
+ * change that may cause a problem, so the flag must outlive the consumer. */
+void consumer_bind_skip_scan_flag(struct consumer *, bool *is_calm);
 /* Returns how often an unacknowledged message was delivered. A finding of PROBLEM_MESSAGE_STUCK has the
  * sequence of its message as its stamp. */
 uint64_t consumer_deliveries_of(const struct consumer *, uint64_t seq);
 /* Returns the number of messages that a limit has removed before this leader had finished them. */
-uint64_t consumer_missed(const struct consumer *);
+uint64_t consumer_missed_message_count(const struct consumer *);
 /* Returns the timestamp of the oldest message that is pending or undelivered, or STORE_TIME_NONE if there is
  * none or it is not known yet. It reads at most one message, and never waits for the disk. */
-int64_t consumer_oldest_waiting(struct consumer *);
+int64_t consumer_oldest_unacked_timestamp(struct consumer *);
 
 #endif

@@ -182,23 +182,23 @@ static struct request *make_request(const struct codec_pull *p, const struct con
     return r;
 }
 
-/* A replica that has yet to apply a confirmed purge, delete or rollup would deliver what that has removed. So
- * the request gets no message until the replica is known to be current. It expires and gets its heartbeats
- * meanwhile. Tickets follow the clock, so that none of an earlier engine counts for a later request. */
-static void await_replica(struct consumer *c, struct request *r, int64_t now)
+/* Makes the pull wait until this replica is known to be current, because a lagging one could deliver messages
+ * that a confirmed purge, delete or rollup has removed. Expiry and heartbeats go on meanwhile. Tickets are
+ * based on the clock, so that those of an earlier engine are lower. */
+static void hold_pull_until_replica_is_current(struct consumer *c, struct request *r, int64_t now)
 {
     c->last_ticket = c->last_ticket < now ? now : c->last_ticket + 1;
     if (c->sink->check_replica != NULL && c->sink->check_replica(c->ctx, c->last_ticket))
         r->ticket = c->last_ticket;
 }
 
-void consumer_replica_checked(struct consumer *c, int64_t ticket)
+void consumer_on_replica_current(struct consumer *c, int64_t ticket)
 {
     c->checked_ticket = ticket > c->checked_ticket ? ticket : c->checked_ticket;
     make_ready(c);
 }
 
-/* A consumer's first pulls are accepted even without memory, so that workers can drain a full server. */
+/* A consumer's first pulls may exceed the memory budget, so that workers can drain a full server. */
 static bool has_memory(const struct consumer *c, slice reply)
 {
     enum { FEW_REQUESTS = 8, REQUEST_BYTES = 512 };
@@ -221,7 +221,7 @@ static void queue_request(struct consumer *c, const struct consumer_request *ask
     if (has_memory(c, asked->reply) && waiting_add(c, r)) {
         r->worker = worker_of_request(c, asked);
         if (!asked->late || !p->no_wait)
-            await_replica(c, r, now);
+            hold_pull_until_replica_is_current(c, r, now);
         used(c, now);
         make_ready(c);
         return;
@@ -283,7 +283,7 @@ void consumer_pull(struct consumer *c, const struct consumer_request *r, int64_t
     else if (r->reply.len == 0)
         cancel(c, pull_cancel_target(r->data), now);
     else if (r->hdr.len > 0 && requests_unfinished_list(r->hdr))
-        unfinished_list(c, r, now);
+        unfinished_reply_with_message_list(c, r, now);
     else if (!is_push(c) && r->hdr.len > 0 && level_is_too_high(r->hdr))
         (void)refuse(c, r->reply, "412 Required Api Level");
     else

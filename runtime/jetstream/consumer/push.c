@@ -288,7 +288,7 @@ static void request_flow_control(struct consumer *c, int64_t now)
     send_flow_request(c, c->flow.id);
 }
 
-void push_check_reader(struct consumer *c, int64_t now)
+void push_probe_source_liveness(struct consumer *c, int64_t now)
 {
     if (c->config.sourcing && c->config.ack_policy == CONSUMER_ACK_FLOW_CONTROL && c->bound && !c->flow.open)
         request_flow_control(c, now);
@@ -320,8 +320,8 @@ void count_flow(struct consumer *c, size_t size, int64_t now)
     int64_t between = f->bytes - f->asked;
     if (f->queued && !f->probe.open && window_is_full(c) &&
         (between >= f->window / 4 || (int64_t)size > f->window)) {
-        /* A probe that leaves late would find the link's queue partly drained, and underestimate this
-         * consumer's part of it. So its time counts from HEAD_START after the first request at the latest. */
+        /* A late probe finds the link's queue partly drained, and would underestimate the queueing. So it is
+         * timed from no later than HEAD_START after the first flow control request. */
         int64_t from = now < f->asked_at + HEAD_START ? now : f->asked_at + HEAD_START;
         f->probe = (struct flow_probe){.asked_at = from, .between = between, .open = true};
         send_flow_request(c, f->probe.id);
@@ -451,17 +451,17 @@ void reset_pace(struct consumer *c, int64_t now)
     c->rate_at = now;
 }
 
-uint64_t source_epoch(const struct consumer *c)
+uint64_t stream_epoch_fingerprint(const struct consumer *c)
 {
     return c->stream->epochs.newest + (uint64_t)c->stream->epochs.group;
 }
 
-/* Returns true if a midge source has not attached since its durable consumer was opened, or since the
- * stream's last epoch. The source has to learn of the origin's new server run before it copies from it
- * (stream/runs.h). */
-static bool has_unverified_source(const struct consumer *c)
+/* Returns true if a midge source has not reattached since its durable consumer was opened, or since the
+ * stream's last epoch. The source must learn of the origin's restart before it copies more (stream/runs.h).
+ */
+static bool must_wait_for_source_reconnect(const struct consumer *c)
 {
-    return ((!c->was_attached && !c->config.direct) || c->attached_epoch != source_epoch(c)) &&
+    return ((!c->was_attached && !c->config.direct) || c->attached_epoch != stream_epoch_fingerprint(c)) &&
            js_metadata_get(&c->config.metadata, OWNER_KEY).len > 0 &&
            js_metadata_get(&c->config.metadata, "_nats.src.stream").len > 0;
 }
@@ -470,7 +470,8 @@ static bool has_unverified_source(const struct consumer *c)
  */
 bool push_force_reattach(struct consumer *c)
 {
-    if (!c->config.sourcing || !((c->config.direct && keeps_interest(c)) || has_unverified_source(c)))
+    if (!c->config.sourcing ||
+        !((c->config.direct && keeps_interest(c)) || must_wait_for_source_reconnect(c)))
         return false;
     answer(c, c->config.deliver_subject, "NATS/1.0 100 Idle Heartbeat\r\nNats-Last-Consumer: %llu\r\n\r\n",
            (unsigned long long)next_delivery(c));

@@ -55,7 +55,7 @@ static void schedule_ack_check(struct consumer *c, int64_t at)
 void rebuild_ack_timeouts(struct consumer *c, int64_t at)
 {
     const struct seqmap *pending = &state_of(c)->pending;
-    end_calm(c); /* An undo can bring pending messages back. */
+    enable_problem_scans(c); /* An undo can bring pending messages back. */
     due_heap_free(&c->due);
     if (pending->count == 0 || c->config.ack_wait <= 0)
         return;
@@ -121,7 +121,7 @@ bool may_deliver_again(const struct consumer *c, uint64_t deliveries)
 void retry(struct consumer *c, uint64_t seq, int64_t now)
 {
     uint64_t deliveries = counted_deliveries(c, seq);
-    if (forget_if_gone(c, seq, now))
+    if (drop_pending_message_if_removed(c, seq, now))
         return;
     if (may_deliver_again(c, deliveries))
         queue_redelivery(c, seq);
@@ -145,7 +145,7 @@ void delay_redelivery(struct consumer *c, uint64_t seq, int64_t wait, int64_t no
     expect_ack(c, seq, then - c->stamp_offset);
 }
 
-bool back_off(struct consumer *c, uint64_t seq, int64_t now)
+bool delay_redelivery_by_backoff(struct consumer *c, uint64_t seq, int64_t now)
 {
     if (c->settings.backoff.len == 0 || remark_on(c, REMARK_GONE, seq).a != 0)
         return false;
@@ -227,11 +227,11 @@ void check_due(struct consumer *c, int64_t now)
             continue;
         const bool has_timed_out = c->settings.backoff.len > 0 && awaits_ack(c, due[i]) != NULL &&
                                    remark_on(c, REMARK_DELAYED, due[i]).a == 0;
-        const bool had_worker = has_timed_out && !is_withheld(c, due[i]);
-        if (!has_timed_out || !back_off(c, due[i], now))
+        const bool had_worker = has_timed_out && !is_withheld_by_deny_list(c, due[i]);
+        if (!has_timed_out || !delay_redelivery_by_backoff(c, due[i], now))
             retry(c, due[i], now);
         else if (had_worker)
-            workers_time_out(c, due[i]);
+            workers_record_ack_timeout(c, due[i]);
     }
     first = due_heap_first(&c->due);
     if (first != NULL)

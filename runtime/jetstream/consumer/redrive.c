@@ -160,7 +160,7 @@ struct redrive {
     uint64_t without_letter; /* The held messages that stay held, because their dead letters are gone. */
     /* The reason why the last dead letter that counts in `left` could not be redriven. */
     const char *why_left;
-    struct redrive *interrupted; /* the redrive that goes on after this deletion of dead letters, or NULL */
+    struct redrive *interrupted; /* the redrive that resumes after this cleanup, or NULL */
     bool is_refused;             /* the dead-letter stream has refused a request, and would do so again */
 };
 
@@ -283,7 +283,7 @@ static void finish(struct consumer *c, const struct js_failure *failure, bool mo
         consumer_log(c, 2, "keeps the dead letters of %llu finished messages: %s",
                      (unsigned long long)remarked(c, REMARK_SPENT)->count, failure->text);
     const bool has_failed = failure != NULL && is_cleanup(c->redrive);
-    redriven_confirm(c, has_failed && c->redrive->is_refused);
+    redriven_send_delayed_ack_replies(c, has_failed && c->redrive->is_refused);
     if (has_failed && c->redriven != NULL) /* The waiting clients get no reply, and repeat their acks. */
         buf_free(&c->redriven->unconfirmed);
     free_running_redrive(c);
@@ -387,7 +387,7 @@ static void get_letter(struct consumer *c, int64_t now)
 {
     struct redrive *r = c->redrive;
     if (is_cleanup(r)) {
-        redriven_confirm(c, false);
+        redriven_send_delayed_ack_replies(c, false);
         const struct seqmap_entry *e = seqmap_after(remarked(c, REMARK_SPENT), 0);
         r->at = e != NULL ? e->key : STORE_SEQUENCE_MAX + 1;
     }
@@ -534,7 +534,7 @@ static void count_redriven(struct consumer *c)
 }
 
 /* Returns true if a limit may remove a message, or a power cut may lose one that was not synced yet. */
-static bool may_lose_messages(const struct consumer *c)
+static bool can_stream_lose_messages(const struct consumer *c)
 {
     const struct stream_config *s = c->stream->config;
     return !store_syncs_each_commit(c->stream->store) || s->max_age > 0 || s->allow_msg_ttl ||
@@ -553,7 +553,7 @@ static void keep_or_delete(struct consumer *c, const struct dead_letter_view *v,
 {
     struct redrive *r = c->redrive;
     const struct seqmap_entry *e = seqmap_get(remarked(c, REMARK_KEPT), v->seq);
-    if (!may_lose_messages(c) || (e != NULL && e->b != id_hash(v))) {
+    if (!can_stream_lose_messages(c) || (e != NULL && e->b != id_hash(v))) {
         delete_letter(c, now);
         return;
     }
@@ -649,14 +649,15 @@ static bool delete_if_finished(struct consumer *c, uint64_t seq, const struct de
     return cleanup;
 }
 
-/* Returns whether this consumer has written the dead letter, or a publisher whose right to do so this domain
- * has checked (targets_allow_dead_letter). */
-static bool is_trusted(const struct consumer *c, const struct letter *l)
+/* Returns whether the dead letter comes from this consumer, or from a publisher that this domain has
+ * authorized to write it (targets_allow_dead_letter). */
+static bool is_dead_letter_trusted(const struct consumer *c, const struct letter *l)
 {
     const struct redrive *r = c->redrive;
     const struct dead_origin self = dead_origin_of(c);
     const bool is_foreign = r->body.domain.len > 0 && !slice_eq(r->body.domain, c->stream->domain);
-    return r->body.unverified || !(is_foreign || r->is_mirror || dead_copy_is_unchecked(l->hdrs)) ||
+    return r->body.unverified ||
+           !(is_foreign || r->is_mirror || dead_copy_has_unverified_publisher(l->hdrs)) ||
            dead_copy_is_signed(l->hdrs, l->data, &self);
 }
 
@@ -668,7 +669,7 @@ static void on_dead_letter_read(struct consumer *c, const struct letter *l, int6
     bool ours = dead_copy_read(l->hdrs, &self, &v);
     if (delete_if_finished(c, l->seq, ours ? &v : NULL, now))
         return;
-    const bool trusted = ours && is_trusted(c, l);
+    const bool trusted = ours && is_dead_letter_trusted(c, l);
     if (trusted)
         seqmap_remove(&c->redriven->unseen, v.seq);
     const struct seqmap_entry *e = ours ? seqmap_get(&state_of(c)->pending, v.seq) : NULL;
@@ -690,7 +691,7 @@ static void on_dead_letter_read(struct consumer *c, const struct letter *l, int6
                     now);
     else if (wanted)
         redrive_letter(c, &v, l, now);
-    else if (!ours && dead_copy_is_from_other_site(l->hdrs, &self))
+    else if (!ours && dead_copy_has_other_account_or_domain(l->hdrs, &self))
         pass_letter(c, "the dead letter names another account or domain, as it does after a rename", now);
     else
         pass_letter(c, NULL, now);

@@ -45,7 +45,7 @@ void redriven_finished(struct consumer *c, uint64_t seq, int64_t now)
 
 void redriven_removed(struct consumer *c, uint64_t seq, bool may_finish, int64_t now)
 {
-    /* Without a worker's reply a REMARK_KEPT stays until the next redrive, so their number is bounded. */
+    /* The REMARK_KEPT records of removed messages would pile up without acks, so their number is bounded. */
     if (!may_finish || remarked(c, REMARK_KEPT)->count > state_of(c)->pending.count + LATE_ACKS_MAX)
         (void)remark(c, (struct remark){.kind = REMARK_KEPT, .key = seq}, now);
     if (c->redriven != NULL)
@@ -63,19 +63,19 @@ void redriven_note_late_ack(struct consumer *c, uint64_t seq, int64_t ts, int64_
         (void)remark(c, (struct remark){.kind = REMARK_LATE_ACK, .key = seqmap_after(all, 0)->key}, now);
 }
 
-uint64_t redriven_letter_of(const struct consumer *c, uint64_t seq)
+uint64_t redriven_dead_letter_sequence(const struct consumer *c, uint64_t seq)
 {
     const struct seqmap *spent = remarked(c, REMARK_SPENT);
     uint64_t kept = remark_on(c, REMARK_KEPT, seq).a;
     if (kept != 0 || spent->count == 0 || awaits_ack(c, seq) != NULL)
         return kept;
-    const struct seqmap_entry *e = seqmap_after(spent, 0); /* An unconfirmed client repeats its ack. */
+    const struct seqmap_entry *e = seqmap_after(spent, 0); /* The client may be repeating its ack. */
     while (e != NULL && e->a != seq)
         e = seqmap_after(spent, e->key);
     return e != NULL ? e->key : 0;
 }
 
-bool redriven_hold_confirmation(struct consumer *c, uint64_t letter, uint64_t seq, slice reply)
+bool redriven_delay_ack_reply(struct consumer *c, uint64_t letter, uint64_t seq, slice reply)
 {
     if (remark_on(c, REMARK_SPENT, letter).a == 0)
         return false;
@@ -90,7 +90,7 @@ bool redriven_hold_confirmation(struct consumer *c, uint64_t letter, uint64_t se
     return true; /* After an allocation failure the client gets no reply, and repeats its ack. */
 }
 
-void redriven_confirm(struct consumer *c, bool all)
+void redriven_send_delayed_ack_replies(struct consumer *c, bool all)
 {
     if (c->redriven == NULL)
         return;

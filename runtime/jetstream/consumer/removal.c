@@ -40,7 +40,7 @@ uint64_t consumer_needs_none_through(const struct consumer *c)
  * Unless the policy is explicit, an ack would settle other messages too. With flow control the log gets no
  * entry, and followers keep the record until a later ack passes it, or until they lead and call check_floor.
  */
-static void forget_now(struct consumer *c, uint64_t seq, slice reason, int64_t now)
+static void drop_delivery_state_of_message(struct consumer *c, uint64_t seq, slice reason, int64_t now)
 {
     const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
     uint64_t dseq = e != NULL ? e->a : 0, again = redeliveries_of(c, seq);
@@ -70,11 +70,11 @@ static void forget_now(struct consumer *c, uint64_t seq, slice reason, int64_t n
 
 static void forget(struct consumer *c, uint64_t seq, slice reason, int64_t now)
 {
-    if (!order_outlasts_removal(c, seq, now))
-        forget_now(c, seq, reason, now);
+    if (!order_keep_removed_message_pending(c, seq, now))
+        drop_delivery_state_of_message(c, seq, reason, now);
 }
 
-bool forget_if_gone(struct consumer *c, uint64_t seq, int64_t now)
+bool drop_pending_message_if_removed(struct consumer *c, uint64_t seq, int64_t now)
 {
     if (remark_on(c, REMARK_GONE, seq).a == 0)
         return false;
@@ -86,7 +86,7 @@ bool forget_if_gone(struct consumer *c, uint64_t seq, int64_t now)
         (void)remark(c, (struct remark){.kind = REMARK_GONE, .key = seq}, now);
         return false;
     }
-    forget_now(c, seq, SLICE_LIT("Unacknowledged message was deleted"), now);
+    drop_delivery_state_of_message(c, seq, SLICE_LIT("Unacknowledged message was deleted"), now);
     return true;
 }
 
@@ -118,8 +118,8 @@ static enum store_rc check_message_exists(struct store *store, uint64_t seq, str
     return seq < deleted->first ? STORE_OK : store_subject_at(store, seq, &subject);
 }
 
-/* Deletes the stored remarks about removed messages that a rollback or a crash has brought back. */
-static void note_restored_messages(struct consumer *c, int64_t now)
+/* Clears REMARK_GONE for the messages that a rollback or a crash has brought back. */
+static void clear_removed_flag_of_restored_msgs(struct consumer *c, int64_t now)
 {
     const struct seqmap_entry *e;
     struct store_range deleted = {0};
@@ -181,13 +181,13 @@ static bool is_counted(const struct consumer *c, uint64_t seq)
 void consumer_removed(struct consumer *c, uint64_t seq, int64_t now)
 {
     if (c->stream->evicted)
-        missed_note_removal(c, seq, now);
+        missed_count_removed_message(c, seq, now);
     if (seq >= c->next)
         undo_note_position(c);
     if (seq <= state_of(c)->lasts_through)
         lasts_note_removal(c, seq, now);
     else if (is_counted(c, seq))
-        count_decrement_ahead(c, seq);
+        count_decrement_undelivered(c, seq);
     forget(c, seq, SLICE_LIT("Unacknowledged message was deleted"), now);
     if (c->order != NULL) /* the look-ahead may have stopped at this message */
         make_ready(c);
@@ -200,7 +200,7 @@ void check_floor(struct consumer *c, int64_t now)
     uint64_t first = c->unchecked_from;
     c->unchecked_from = UINT64_MAX;
     if (first != UINT64_MAX)
-        note_restored_messages(c, now);
+        clear_removed_flag_of_restored_msgs(c, now);
     forget_missing(c, first, UINT64_MAX, SLICE_LIT("Message deleted by stream limits"), now);
 }
 
@@ -252,7 +252,7 @@ static bool subtract_listed(struct consumer *c, const struct purge_list *list)
         uint64_t seq = take_u64(&r);
         slice subject = take_bytes(&r, take_u32(&r));
         if (is_counted(c, seq) && consumer_matches(c, subject))
-            count_decrement_ahead(c, seq);
+            count_decrement_undelivered(c, seq);
     }
     return true;
 }
@@ -299,7 +299,7 @@ void consumer_purged(struct consumer *c, slice filter, uint64_t first, uint64_t 
 void consumer_removed_unknown(struct consumer *c, int64_t now)
 {
     if (c->stream->evicted)
-        missed_note_removed_front(c, now);
+        missed_count_before_first_sequence(c, now);
     forget_missing(c, 1, UINT64_MAX, SLICE_EMPTY, now);
     skip_removed(c, 0, false, now);
     count_restart(c);
@@ -309,7 +309,7 @@ void consumer_rewound(struct consumer *c, uint64_t last, int64_t now)
 {
     uint64_t delivered = consumer_store_state(c->store)->delivered.stream;
     undo_removals(c, now);
-    note_restored_messages(c, now);
+    clear_removed_flag_of_restored_msgs(c, now);
     if (c->config.opt_start_seq > last) /* the consumer was meant to start past the stream's end */
         last = c->config.opt_start_seq - 1;
     if (remark_on(c, REMARK_RESET, REMARK_ONLY).a > last)

@@ -36,7 +36,7 @@ static enum sent record(struct consumer *c, const struct candidate *m, int64_t n
     const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, next_delivery(c), m->msg.seq, m->count,
                                      stamp_of(c, now)};
     bool kept = decide(c, &e, now);
-    if (c->sink->decided == NULL && remarked(c, REMARK_UNSENT)->count > 0) /* left from replication */
+    if (c->sink->decided == NULL && remarked(c, REMARK_UNSENT)->count > 0) /* from its time with replicas */
         (void)remark(c, (struct remark){.kind = REMARK_UNSENT, .key = m->msg.seq}, now);
     bool is_first = m->count == 1 && m->counted;
     if (is_first && !kept)
@@ -71,7 +71,7 @@ static enum sent pass_forbidden(struct consumer *c, const struct candidate *m, c
                                 int64_t now)
 {
     if (would_lose_withheld_message(c)) { /* The consumer waits for a receiver that may get it. */
-        workers_withhold(c, &m->msg, r);
+        workers_record_denied_delivery(c, &m->msg, r);
         (void)retry_later(c, now);
         return SENT_FULL;
     }
@@ -80,12 +80,12 @@ static enum sent pass_forbidden(struct consumer *c, const struct candidate *m, c
         return SENT_ELSE;
     }
     enum sent sent = record(c, m, now);
-    workers_withhold(c, &m->msg, r);
+    workers_record_denied_delivery(c, &m->msg, r);
     consumer_delivery_not_sent(c, m->msg.seq, stamp_of(c, now));
     return sent == SENT ? SENT_ELSE : sent;
 }
 
-/* A worker's server drops a denied message unnoticed, so each push redelivery checks its receivers first. */
+/* A worker's server drops denied messages silently, so a push redelivery first checks the deny lists. */
 static inline enum consumer_verdict deliver_to_sink(const struct consumer *c, const struct request *r,
                                                     slice reply, const struct store_msg *m, bool is_again)
 {
@@ -184,7 +184,7 @@ static enum sent serve(struct consumer *c, const struct candidate *m, struct sto
         return SENT_ELSE;
     }
     enum sent sent = record(c, m, now);
-    workers_note(c, m->msg.seq, m->count == 1 && !m->waited, r->worker);
+    workers_record_delivery(c, m->msg.seq, m->count == 1 && !m->waited, r->worker);
     members_note_delivery(c, r->reply, m->msg.seq, now);
     charge(c, r, size, now);
     return sent;

@@ -82,20 +82,21 @@ void raise_start(struct consumer *c, uint64_t start, int64_t now)
     c->begun = state_of(c)->delivered;
 }
 
-static bool stop_at_first_redriven(void *, uint64_t, slice, slice)
+static bool stop_iteration_at_first_match(void *, uint64_t, slice, slice)
 {
     return false;
 }
 
 /* Moves the start of deliver policy `last` from a redriven message to the last match before it. */
-static enum store_rc skip_redriven_backwards(struct consumer *c, uint64_t *start)
+static enum store_rc move_start_before_redriven_messages(struct consumer *c, uint64_t *start)
 {
     struct store_msg m;
     if (c->stream->each_copy == NULL ||
-        c->stream->each_copy(c->stream->owner, *start, *start, stop_at_first_redriven, NULL))
+        c->stream->each_copy(c->stream->owner, *start, *start, stop_iteration_at_first_match, NULL))
         return STORE_OK;
     enum store_rc rc = store_load(c->stream->store, *start, &m);
-    if (rc == STORE_OK && (rc = dead_copy_skip_redriven(c->stream->store, filter_of(c), &m)) == STORE_OK)
+    if (rc == STORE_OK &&
+        (rc = dead_copy_rewind_to_non_redriven_msg(c->stream->store, filter_of(c), &m)) == STORE_OK)
         *start = m.seq;
     return rc == STORE_NOT_FOUND ? STORE_OK : rc;
 }
@@ -104,7 +105,8 @@ static enum store_rc start_at_last(struct consumer *c, const struct store_state 
 {
     *start = st->last;
     enum store_rc rc = has_filter(c) ? adjust_start_to_filters(c, st, true, start) : STORE_OK;
-    if (rc == STORE_OK && !c->seeking && (rc = skip_redriven_backwards(c, start)) == STORE_AGAIN) {
+    if (rc == STORE_OK && !c->seeking &&
+        (rc = move_start_before_redriven_messages(c, start)) == STORE_AGAIN) {
         c->seeking = true; /* seek_start continues when the block has been read. */
         *start = st->first;
         return STORE_OK;
@@ -120,7 +122,7 @@ static enum store_rc seek_last(struct consumer *c, uint64_t *start)
     if (rc == STORE_OK && *start > 1 &&
         (rc = store_prev(c->stream->store, filter_of(c), *start - 1, &m, NULL)) == STORE_OK)
         *start = m.seq;
-    return rc == STORE_OK ? skip_redriven_backwards(c, start) : rc == STORE_EOF ? STORE_OK : rc;
+    return rc == STORE_OK ? move_start_before_redriven_messages(c, start) : rc == STORE_EOF ? STORE_OK : rc;
 }
 
 bool seek_start(struct consumer *c, int64_t now)

@@ -74,7 +74,7 @@ static uint64_t trim_positions(struct consumer *c, uint64_t durable)
     return 0;
 }
 
-static void note_position(struct consumer *c, uint64_t missed)
+static void record_cursor_for_rollback(struct consumer *c, uint64_t missed)
 {
     struct byte_buf *b = &c->undo_positions;
     struct undo_position last = {0};
@@ -95,18 +95,18 @@ static void note_position(struct consumer *c, uint64_t missed)
 
 void undo_note_position(struct consumer *c)
 {
-    note_position(c, 0);
+    record_cursor_for_rollback(c, 0);
 }
 
-void undo_note_missed(struct consumer *c, uint64_t messages)
+void undo_record_missed_messages(struct consumer *c, uint64_t messages)
 {
     if (messages > 0)
-        note_position(c, messages);
+        record_cursor_for_rollback(c, messages);
 }
 
-/* Returns how many undelivered messages that count as missed a rollback has restored. A record can also cover
- * durable removals, so the result is at most the number of messages that the stream has got back. */
-static uint64_t count_missed_and_restored(const struct consumer *c)
+/* Returns how many undelivered messages were counted as missed and then restored by a rollback. An undo
+ * record can also cover durable removals, so the result is capped at the number of restored messages. */
+static uint64_t count_missed_msgs_restored_by_rollback(const struct consumer *c)
 {
     const uint64_t removed = removed_count(c);
     uint64_t restored = 0;
@@ -144,9 +144,9 @@ void undo_note_start(struct consumer *c, uint64_t at, bool resumes)
     c->undo_start.next = at;
 }
 
-/* A mirror or source never goes back, so it must not learn of a gap before the removal is durable. Only a
- * client's delete or purge can be undone without the messages that follow it. */
-bool undo_must_delay_source(struct consumer *c, uint64_t seq, int64_t now)
+/* A mirror or source never rereads, so it must not learn of a gap before the removal is durable. Only a
+ * client's delete or purge matters: undoing any other removal also undoes the later messages. */
+bool undo_must_hide_unsynced_removal(struct consumer *c, uint64_t seq, int64_t now)
 {
     const struct consumer_config *k = &c->config;
     struct store_progress p;
@@ -214,7 +214,7 @@ void undo_trim(struct consumer *c)
         memmove(c->undo.ptr, c->undo.ptr + at, c->undo.len);
 }
 
-void undo_acknowledged(struct consumer *c, uint64_t first, uint64_t last)
+void undo_record_acked_range(struct consumer *c, uint64_t first, uint64_t last)
 {
     for (size_t at = 0; at < c->undo.len; at += record_at(c, at).size) {
         struct undo_record r = record_at(c, at);
@@ -240,7 +240,7 @@ void undo_note(struct consumer *c, uint64_t seq)
             remark_write(&remarks, &one);
     }
     const struct undo_record r = {p.written, consumer_state_tracked(state_of(c), seq), sizeof r + remarks.len,
-                                  false, missed_includes(c, seq)};
+                                  false, missed_count_includes_message(c, seq)};
     if (buf_room(&c->undo, r.size) != NULL) {
         buf_bytes(&c->undo, &r, sizeof r);
         buf_slice(&c->undo, buf_view(&remarks));
@@ -262,7 +262,7 @@ static void restore_remarks(struct consumer *c, size_t at, int64_t now)
 void undo_removals(struct consumer *c, int64_t now)
 {
     bool complete = !c->undo.failed && !c->undo_positions.failed, any = false;
-    uint64_t not_missed = count_missed_and_restored(c);
+    uint64_t not_missed = count_missed_msgs_restored_by_rollback(c);
     for (size_t at = 0; at < c->undo.len; at += record_at(c, at).size) {
         const struct consumer_tracked m = record_at(c, at).message;
         if (is_gone(c, m.sseq))

@@ -47,7 +47,7 @@ static enum state state_of_message(const struct consumer *c, uint64_t seq)
                                                  : EXHAUSTED;
     if (consumer_is_mark(e->b))
         return e->b == CONSUMER_WAITING ? AWAITS_KEY : consumer_is_held(e->b) ? HELD : AWAITS_DEAD_LETTER;
-    return is_withheld(c, seq)                        ? WITHHELD
+    return is_withheld_by_deny_list(c, seq)           ? WITHHELD
            : seq_queue_has(&c->again, seq)            ? DUE
            : remark_on(c, REMARK_DELAYED, seq).a != 0 ? DELAYED
                                                       : WITH_WORKER;
@@ -64,7 +64,7 @@ static struct codec_json_writer begin_reply(struct codec_out *out, const char *t
 
 /* Sends the reply once the state that it describes is saved or committed. If that fails, the client repeats
  * its request. */
-static void end_reply(const struct consumer *c, slice to, struct codec_json_writer *w)
+static void finish_and_send_reply(const struct consumer *c, slice to, struct codec_json_writer *w)
 {
     codec_json_object_end(w);
     if (codec_out_ok(w->out) && to.len > 0)
@@ -147,7 +147,7 @@ static uint64_t next_unfinished(const struct consumer *c, uint64_t seq)
     return pending->key;
 }
 
-static uint64_t deliveries_of(const struct consumer *c, uint64_t seq)
+static uint64_t delivery_count_of_message(const struct consumer *c, uint64_t seq)
 {
     const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
     const bool is_undelivered =
@@ -155,9 +155,9 @@ static uint64_t deliveries_of(const struct consumer *c, uint64_t seq)
     return redeliveries_of(c, seq) + !is_undelivered;
 }
 
-/* Writes `since` and `until` of a message that can still be acknowledged. */
-static void put_times(struct codec_json_writer *w, const struct consumer *c, uint64_t seq, enum state state,
-                      int64_t now)
+/* Writes the JSON members `since`, `until` and `worker` of a message that awaits an ack. */
+static void write_delivery_times_and_worker(struct codec_json_writer *w, const struct consumer *c,
+                                            uint64_t seq, enum state state, int64_t now)
 {
     const struct seqmap_entry *e = awaits_ack(c, seq);
     if (e == NULL)
@@ -172,7 +172,7 @@ static void put_times(struct codec_json_writer *w, const struct consumer *c, uin
         js_time_put(w, "since", (int64_t)delayed_at * NS_PER_SECOND);
     if (state != DUE && c->config.ack_wait > 0)
         js_time_put(w, "until", due);
-    workers_write(w, c, seq);
+    workers_write_json_for_message(w, c, seq);
 }
 
 /* Writes one entry of the list. Returns false, and writes nothing, if the store is still reading the message.
@@ -191,11 +191,11 @@ static bool put_message(struct codec_json_writer *w, const struct consumer *c, c
     if (rc == STORE_OK)
         js_time_put(w, "stored", m.ts);
     codec_json_put_string(w, "state", slice_str(state_names[state]));
-    codec_json_put_uint(w, "deliveries", deliveries_of(c, seq));
+    codec_json_put_uint(w, "deliveries", delivery_count_of_message(c, seq));
     if (state == WITHHELD && rc == STORE_OK && c->workers.deny_entry != NULL &&
         codec_subject_matches(slice_str(c->workers.deny_entry), m.subject))
         codec_json_put_string(w, "deny_entry", slice_str(c->workers.deny_entry));
-    put_times(w, c, seq, state, now);
+    write_delivery_times_and_worker(w, c, seq, state, now);
     codec_json_object_end(w);
     return true;
 }
@@ -224,8 +224,8 @@ static void put_page(struct codec_json_writer *w, const struct consumer *c, cons
     put_ack_prefix(w, c, "ack_prefix", c->stream->ack_v2);
     if (c->stream->domain.len > 0)
         put_ack_prefix(w, c, "domain_ack_prefix", true);
-    workers_write(w, c, 0);
-    const uint64_t timed_out = oldest_timed_out(c);
+    workers_write_json_for_message(w, c, 0);
+    const uint64_t timed_out = oldest_message_past_ack_wait(c);
     if (timed_out != 0)
         codec_json_put_uint(w, "timed_out_seq", timed_out);
     codec_json_key(w, SLICE_LIT("messages"));
@@ -245,7 +245,7 @@ static void put_page(struct codec_json_writer *w, const struct consumer *c, cons
         codec_json_put_uint(w, "next_seq", seq);
 }
 
-void unfinished_list(struct consumer *c, const struct consumer_request *r, int64_t now)
+void unfinished_reply_with_message_list(struct consumer *c, const struct consumer_request *r, int64_t now)
 {
     struct page p = {.limit = 0};
     struct js_failure why = {0};
@@ -258,7 +258,7 @@ void unfinished_list(struct consumer *c, const struct consumer_request *r, int64
         codec_json_key(&w, SLICE_LIT("error"));
         js_failure_write(&w, &why);
     }
-    end_reply(c, r->reply, &w);
+    finish_and_send_reply(c, r->reply, &w);
 }
 
 /* ---- skips and dead letters ---- */
@@ -267,8 +267,9 @@ struct outcome {
     const char *result, *description;
 };
 
-/* Returns why the message cannot be skipped or made a dead letter, or else an outcome without a result. */
-static struct outcome find_obstacle(const struct consumer *c, uint64_t seq, enum state state, bool skips)
+/* Returns why the message cannot be skipped or made a dead letter. The fields are NULL if it can. */
+static struct outcome why_cannot_skip_or_dead_letter(const struct consumer *c, uint64_t seq, enum state state,
+                                                     bool skips)
 {
     if (state == NOT_UNFINISHED && seq >= c->next)
         return (struct outcome){"not_delivered", "the consumer has not reached the message"};
@@ -293,7 +294,7 @@ static struct outcome find_obstacle(const struct consumer *c, uint64_t seq, enum
 
 static struct outcome make_dead_letter(struct consumer *c, uint64_t seq, slice reason, int64_t now)
 {
-    advise_terminated(c, awaits_ack(c, seq)->a, seq, deliveries_of(c, seq), reason, now);
+    advise_terminated(c, awaits_ack(c, seq)->a, seq, delivery_count_of_message(c, seq), reason, now);
     dead_letter(c, seq, CONSUMER_TERMINATED, reason, now);
     return (struct outcome){"dead_letter", "the message is becoming a dead letter"};
 }
@@ -309,7 +310,7 @@ bool unfinished_skip_or_dead_letter(struct consumer *c, const struct consumer_re
     const enum state before = state_of_message(c, seq);
     struct outcome o = is_outdated
                            ? (struct outcome){"delivered_again", "the message has been delivered again"}
-                           : find_obstacle(c, seq, before, skips);
+                           : why_cannot_skip_or_dead_letter(c, seq, before, skips);
     bool has_changed = o.result == NULL;
     if (has_changed && skips) {
         acknowledge(c, 0, seq, now);
@@ -329,6 +330,6 @@ bool unfinished_skip_or_dead_letter(struct consumer *c, const struct consumer_re
     codec_json_put_string(&w, "description", slice_str(o.description));
     if (before != NOT_UNFINISHED)
         codec_json_put_string(&w, "previous_state", slice_str(state_names[before]));
-    end_reply(c, r->reply, &w);
+    finish_and_send_reply(c, r->reply, &w);
     return true;
 }

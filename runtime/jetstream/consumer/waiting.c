@@ -166,8 +166,8 @@ void waiting_refuse(struct consumer *c, struct request *r, const char *status)
 {
     /* A withheld message only adds a header to the usual status. An error status would also end the pulls of
      * less restricted workers that share the consumer. */
-    const bool tells =
-        r->denied.len > 0 && c->workers.deny_entry != NULL && is_withheld(c, c->workers.withheld);
+    const bool tells = r->denied.len > 0 && c->workers.deny_entry != NULL &&
+                       is_withheld_by_deny_list(c, c->workers.withheld);
     answer(c, r->reply,
            "NATS/1.0 %s\r\nNats-Pending-Messages: %lld\r\nNats-Pending-Bytes: %lld\r\n%s%.200s%s\r\n", status,
            r->no_batch ? 0LL : (long long)r->left, (long long)r->bytes_left,

@@ -104,7 +104,7 @@ void warnings_write(struct codec_json_writer *w, const struct consumer *c)
     if (c->missed.count > 0)
         codec_json_put_uint(w, "midge_missed", c->missed.count);
     for (size_t i = 0; i <= WARNINGS; i++) {
-        if (i < WARNINGS ? !warnings[i].applies(c) : !is_withheld(c, c->workers.withheld))
+        if (i < WARNINGS ? !warnings[i].applies(c) : !is_withheld_by_deny_list(c, c->workers.withheld))
             continue;
         if (!any) {
             codec_json_key(w, SLICE_LIT("midge_warnings"));

@@ -15,7 +15,7 @@
 enum { SERVER_SHIFT = 56, SERVERS_MAX = 255, RANGES_MIN = 16, OTHERS_SPARE = 256, EXAMINED_MAX = 16384 };
 #define CID_MASK ((UINT64_C(1) << SERVER_SHIFT) - 1)
 
-static uint64_t worker_of(struct workers *w, slice server, uint64_t cid)
+static uint64_t make_worker_id(struct workers *w, slice server, uint64_t cid)
 {
     size_t i = 0;
     if (cid == 0 || cid > CID_MASK || server.len > UNFINISHED_SERVER_MAX)
@@ -26,7 +26,7 @@ static uint64_t worker_of(struct workers *w, slice server, uint64_t cid)
         return 0;
     if (i == w->server_count) {
         w->servers = must_realloc(w->servers, (i + 1) * sizeof *w->servers);
-        w->servers[w->server_count++] = must_text(server.ptr, server.len);
+        w->servers[w->server_count++] = must_copy_as_string(server.ptr, server.len);
     }
     return (uint64_t)i << SERVER_SHIFT | cid;
 }
@@ -40,12 +40,12 @@ uint64_t worker_of_request(struct consumer *c, const struct consumer_request *r)
     if (c->config.ack_policy == CONSUMER_ACK_NONE || slice_starts(r->reply, SLICE_LIT("_R_.")))
         return 0;
     if (r->cid != 0)
-        return worker_of(&c->workers, r->server, r->cid);
+        return make_worker_id(&c->workers, r->server, r->cid);
     if (r->hdr.len == 0 || !codec_headers_get_unchecked(r->hdr, SLICE_LIT(UNFINISHED_WORKER_HEADER), &value))
         return 0;
     for (; at < value.len && value.ptr[at] >= '0' && value.ptr[at] <= '9' && cid <= CID_MASK; at++)
         cid = cid * 10 + (uint64_t)(value.ptr[at] - '0');
-    return worker_of(&c->workers, slice_from(value, at + 1), cid);
+    return make_worker_id(&c->workers, slice_from(value, at + 1), cid);
 }
 
 /* Drops the ranges without a pending message, except the last. */
@@ -85,7 +85,7 @@ static void drop_finished_redeliveries(struct workers *w, const struct seqmap *p
     }
 }
 
-void workers_add(struct consumer *c, uint64_t seq, bool is_in_order, uint64_t worker)
+void workers_record_delivery_slow_path(struct consumer *c, uint64_t seq, bool is_in_order, uint64_t worker)
 {
     struct workers *w = &c->workers;
     if (is_in_order && seq > w->last.first) {
@@ -111,7 +111,7 @@ slice deny_entry_of(const struct request *r, slice subject)
     return SLICE_EMPTY;
 }
 
-bool is_withheld(const struct consumer *c, uint64_t seq)
+bool is_withheld_by_deny_list(const struct consumer *c, uint64_t seq)
 {
     if (seq == 0 || c->workers.withheld == 0)
         return false;
@@ -123,22 +123,23 @@ bool is_withheld(const struct consumer *c, uint64_t seq)
     return seq == c->workers.withheld && seq >= c->next && seq >= st.first;
 }
 
-void workers_withhold(struct consumer *c, const struct store_msg *m, const struct request *r)
+void workers_record_denied_delivery(struct consumer *c, const struct store_msg *m, const struct request *r)
 {
     struct workers *w = &c->workers;
     const struct seqmap_entry *pending = awaits_ack(c, m->seq);
     if (pending != NULL) {
-        workers_add(c, m->seq, false, r != NULL ? r->worker : 0);
+        workers_record_delivery_slow_path(c, m->seq, false, r != NULL ? r->worker : 0);
         seqmap_put(&w->others, m->seq)->b = pending->b;
     }
-    if (is_withheld(c, w->withheld))
+    if (is_withheld_by_deny_list(c, w->withheld))
         return;
     const slice entry = r != NULL ? deny_entry_of(r, m->subject) : SLICE_EMPTY;
     w->withheld = m->seq;
-    end_calm(c);
+    enable_problem_scans(c);
     free(w->deny_entry);
-    w->deny_entry =
-        entry.len > 0 && codec_headers_value_is_valid(entry) ? must_text(entry.ptr, entry.len) : NULL;
+    w->deny_entry = entry.len > 0 && codec_headers_value_is_valid(entry)
+                        ? must_copy_as_string(entry.ptr, entry.len)
+                        : NULL;
 }
 
 static uint64_t find_worker(const struct consumer *c, uint64_t seq)
@@ -158,19 +159,19 @@ static uint64_t find_worker(const struct consumer *c, uint64_t seq)
     return low > 0 ? w->ranges[low - 1].worker : 0;
 }
 
-void workers_time_out(struct consumer *c, uint64_t seq)
+void workers_record_ack_timeout(struct consumer *c, uint64_t seq)
 {
     const struct seqmap_entry *pending = awaits_ack(c, seq);
     if (pending == NULL)
         return;
-    workers_add(c, seq, false, find_worker(c, seq));
+    workers_record_delivery_slow_path(c, seq, false, find_worker(c, seq));
     seqmap_put(&c->workers.others, seq)->b = ~pending->b;
 }
 
-static bool has_timed_out(const struct consumer *c, uint64_t seq)
+static bool has_ack_wait_expired(const struct consumer *c, uint64_t seq)
 {
     const struct seqmap_entry *pending = awaits_ack(c, seq);
-    if (pending == NULL || is_withheld(c, seq) || remark_on(c, REMARK_QUEUED, seq).a != 0)
+    if (pending == NULL || is_withheld_by_deny_list(c, seq) || remark_on(c, REMARK_QUEUED, seq).a != 0)
         return false;
     if (remark_on(c, REMARK_DELAYED, seq).a == 0)
         return seq_queue_has(&c->again, seq);
@@ -178,14 +179,14 @@ static bool has_timed_out(const struct consumer *c, uint64_t seq)
     return e != NULL && e->b == ~pending->b;
 }
 
-uint64_t oldest_timed_out(const struct consumer *c)
+uint64_t oldest_message_past_ack_wait(const struct consumer *c)
 {
     const struct seqmap *pending = &state_of(c)->pending;
     if (seq_queue_count(&c->again) == 0 && c->settings.backoff.len == 0)
         return 0;
     const struct seqmap_entry *e = seqmap_after(pending, 0);
     for (int i = 0; e != NULL && i < EXAMINED_MAX; i++, e = seqmap_after(pending, e->key)) {
-        if (has_timed_out(c, e->key))
+        if (has_ack_wait_expired(c, e->key))
             return e->key;
     }
     return 0;
@@ -205,7 +206,7 @@ static void put_worker(struct codec_json_writer *w, const struct consumer *c, sl
     codec_json_object_end(w);
 }
 
-void workers_write(struct codec_json_writer *w, const struct consumer *c, uint64_t seq)
+void workers_write_json_for_message(struct codec_json_writer *w, const struct consumer *c, uint64_t seq)
 {
     put_worker(w, c, seq == 0 ? SLICE_LIT("last_worker") : SLICE_LIT("worker"),
                seq == 0 ? c->workers.last.worker : find_worker(c, seq));

@@ -172,9 +172,8 @@ static bool is_recorded(const struct walk *w, const char *dir)
     return false;
 }
 
-/* Adds `dir`, which is empty for the root, if it has a part, and the accounts below it. A directory of the
- * root that cannot be listed counts too, so that the caller meets the error again.
- * DEPTH_MAX bounds the recursion. */
+/* Adds `dir` (empty for the root) if it has account data, and then the accounts below it. An unlistable
+ * directory in the root is added too, so that the caller sees the error. DEPTH_MAX bounds the recursion. */
 static void walk_dir(struct walk *w, const char *dir, unsigned depth)
 {
     char path[DISK_PATH_MAX];

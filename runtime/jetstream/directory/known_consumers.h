@@ -18,7 +18,7 @@
 
 /* In all functions, `created` is the creation time of the stream. */
 void known_consumers_add(const struct store_root *, const struct asset_name *, int64_t created);
-/* Removes an entry, if there is one, with the port's next job. Call it on the thread that owns the port. */
+/* Removes the consumer's entry, if any, in the storage port's next job. Call it on the port's thread. */
 void known_consumers_remove_later(const struct store_root *, struct storage_port *, const struct asset_name *,
                                   int64_t created);
 /* Removes an entry, or all those of the stream if the consumer's name is empty. With `syncs` it makes that

@@ -362,14 +362,14 @@ static bool former_key_path(const struct store_root *r, slice key, char path[DIS
     return key.len > 0 && root_path(r, path, ROOT_STAGING "/" ROOT_OWN_PREFIX "former-key.%.3s", hash);
 }
 
-void owner_note_former_key(const struct store_root *r)
+void owner_record_previous_encryption_key(const struct store_root *r)
 {
     char path[DISK_PATH_MAX];
     if (former_key_path(r, r->keys.prev_key, path)) /* Without the file, the key counts as unknown. */
         (void)storage_write_at(r->disk, path, DISK_CREATE, 0, SLICE_EMPTY);
 }
 
-bool owner_key_is_unknown(const struct store_root *r)
+bool owner_encryption_key_is_unknown(const struct store_root *r)
 {
     char err[OWNER_ERROR_MAX], path[DISK_PATH_MAX];
     return former_key_path(r, r->keys.key, path) && !root_has(r, path) &&

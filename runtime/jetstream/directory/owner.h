@@ -68,10 +68,10 @@ bool owner_is_member(const struct store_root *, slice system_account, slice serv
 bool owner_admits(const struct store_root *, const struct owner_survey *, const struct store_owner *server,
                   char err[OWNER_ERROR_MAX]);
 /* Records the configured `prev_key` as a former key of the store. */
-void owner_note_former_key(const struct store_root *);
+void owner_record_previous_encryption_key(const struct store_root *);
 /* Returns true if the store has encrypted streams, the configured keys open none of them, and `key` is no
  * former key either. Such a key may be mistyped, so that nobody could read what it encrypts. */
-bool owner_key_is_unknown(const struct store_root *);
+bool owner_encryption_key_is_unknown(const struct store_root *);
 /* Makes the store that of a server which owner_admits has admitted. On a full disk the record may stay
  * unwritten, which is no failure unless an adoption depends on it. It can be repeated after a crash. */
 enum store_rc owner_claim(const struct store_root *, const struct owner_survey *,

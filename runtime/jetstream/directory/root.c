@@ -76,7 +76,7 @@ static bool is_ascii(slice name)
     return true;
 }
 
-bool root_path_is_other_spelling(const struct store_root *r, const struct asset_name *name)
+bool root_has_case_or_unicode_collision(const struct store_root *r, const struct asset_name *name)
 {
     char path[DISK_PATH_MAX];
     SCOPED_FILES list = {0};

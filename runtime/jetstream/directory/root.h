@@ -57,9 +57,9 @@ bool root_lacks(const struct store_root *, const char *path);
 bool root_ignores_case(const struct store_root *);
 #define ROOT_TWIN_TEXT "the file system takes its name for that of another, which has the directory"
 struct asset_name;
-/* Returns true if the path of a stream or consumer leads to a directory that is spelled otherwise, because
- * the file system ignores case or Unicode forms. */
-bool root_path_is_other_spelling(const struct store_root *, const struct asset_name *);
+/* Returns true if the path of a stream or consumer resolves to a directory with a differently spelled name,
+ * because the file system ignores case or Unicode normalization. */
+bool root_has_case_or_unicode_collision(const struct store_root *, const struct asset_name *);
 /* Deletes everything in ROOT_STAGING except midge's records. */
 void root_clean_staging(const struct store_root *);
 

@@ -196,7 +196,7 @@ static enum store_rc walk_entries(struct walk *w, struct listing *l)
     return rc;
 }
 
-/* [any thread] Collects the rows of some entries, and adds them to those of the listing's walk. */
+/* [any thread] Lists some of the directory's entries, and adds their rows to the shared result. */
 static void *walk_part_of_listing(void *listing)
 {
     struct listing *l = listing;

@@ -31,8 +31,8 @@
  * removes them too. It is sent before the last message. Its count of failed entries holds instead the last
  * log index that has changed the leader's store. */
 #define CATCHUP_DELETES 0xd1
-/* The first byte of a part of the duplicate window, which precedes the last message if the snapshot had no
- * IDs. The offset of the part and the size of the whole follow as varints. */
+/* The type byte of a catch-up message with a part of the duplicate window. The parts precede the last message
+ * if the snapshot had no IDs. The part's offset and the total size follow as varints. */
 #define CATCHUP_IDS 0xd3
 
 /* The transport to the other servers, in the system account. All functions are required. */

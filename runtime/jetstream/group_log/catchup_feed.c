@@ -166,10 +166,10 @@ static bool send_last_deletes(struct catchup_feed *f, bool has_last)
 }
 
 /* Sends the next part of the duplicate window. Returns false if too many bytes are unacknowledged. */
-static bool send_ids(struct catchup_feed *f)
+static bool send_duplicate_window_chunk(struct catchup_feed *f)
 {
     if (f->ids.len == 0)
-        stream_ids_write(f->stream, f->last, &f->ids);
+        stream_write_duplicate_window(f->stream, f->last, &f->ids);
     f->failed |= f->ids.failed;
     slice part = slice_first(slice_from(buf_view(&f->ids), f->ids_sent), IDS_PART);
     f->body.len = 0;
@@ -198,7 +198,7 @@ static bool send_next(struct catchup_feed *f)
     }
     uint64_t seq = rc == STORE_OK && m.seq <= f->last ? m.seq : f->last + 1;
     if (seq >= f->last && f->owes_ids)
-        return send_ids(f);
+        return send_duplicate_window_chunk(f);
     if (seq >= f->last && send_last_deletes(f, seq == f->last))
         return true; /* `m` is no longer valid */
     if (f->opens_with_deletes) {

@@ -71,7 +71,7 @@ static void send_request(struct catchup_fetch *f, slice sync, int64_t now)
                                       .last = f->last,
                                       .ranges = true,
                                       .deletes = true,
-                                      .ids = !stream_has_snapshot_ids(f->stream),
+                                      .ids = !stream_has_msg_ids_from_snapshot(f->stream),
                                       .min_applied = f->min_applied};
     catchup_put_request(&body, &r);
     if (!f->asked) {
@@ -130,7 +130,7 @@ static const char *apply_deletes(struct catchup_fetch *f, slice state)
 }
 
 /* Collects the sender's duplicate window, and adopts it once complete. Returns NULL, or why it failed. */
-static const char *take_ids(struct catchup_fetch *f, slice body)
+static const char *receive_duplicate_window_chunk(struct catchup_fetch *f, slice body)
 {
     struct byte_reader r = byte_reader_of(body);
     uint64_t offset = take_uv(&r), size = take_uv(&r);
@@ -141,7 +141,8 @@ static const char *take_ids(struct catchup_fetch *f, slice body)
     buf_slice(&f->ids, take_bytes(&r, reader_left(&r)));
     if (!f->ids.failed && f->ids.len < size)
         return NULL;
-    enum store_rc rc = f->ids.failed ? STORE_NO_MEMORY : stream_ids_read(f->stream, buf_view(&f->ids));
+    enum store_rc rc =
+        f->ids.failed ? STORE_NO_MEMORY : stream_read_duplicate_window(f->stream, buf_view(&f->ids));
     buf_free(&f->ids);
     if (rc == STORE_BAD_STATE) /* The sending server has another hash function, so a retry would fail too. */
         fetch_log(f, 2, "Stream '%.*s' could not use the message ids of a catchup",
@@ -158,7 +159,7 @@ static const char *store(struct catchup_fetch *f, slice body, int64_t now)
     if (body.ptr[0] == CATCHUP_DELETES)
         return apply_deletes(f, slice_from(body, 1));
     if (body.ptr[0] == CATCHUP_IDS)
-        return take_ids(f, slice_from(body, 1));
+        return receive_duplicate_window_chunk(f, slice_from(body, 1));
     enum entry_rc rc = entry_read(body, &f->room, &e);
     if (rc == ENTRY_NO_MEMORY)
         return "out of memory";

@@ -26,7 +26,7 @@ static void on_remarked(void *ctx, const struct remark *);
 
 /* Records whether the last allowed delivery of a message has yet to be sent. If this leader fails meanwhile,
  * the next one repeats that delivery. After an allocation failure the delivery counts. */
-static void record_unsent(struct consumer_group *g, uint64_t seq, bool is_unsent)
+static void record_last_delivery_unsent(struct consumer_group *g, uint64_t seq, bool is_unsent)
 {
     const struct remark r = {REMARK_UNSENT, seq, .a = is_unsent};
     if (remarks_get(&consumer_store_state(g->ahead)->remarks, r.kind, seq).a != r.a &&
@@ -74,7 +74,7 @@ static void on_decided(void *ctx, const struct consumer_entry *e)
     }
     uint64_t most = g->options.policy.max_deliver;
     if (e->kind == CONSUMER_ENTRY_DELIVERED && most > 0 && g->ahead != NULL)
-        record_unsent(g, e->stream, is_held && e->count >= most);
+        record_last_delivery_unsent(g, e->stream, is_held && e->count >= most);
 }
 
 /* Queues a remark for the log. It is encoded after the two trailers of a skip entry that skips nothing. */
@@ -222,7 +222,7 @@ static bool emit_held(struct consumer_group *g, const struct held *h, int64_t no
             consumer_deliver_again(g->engine, h->seq, h->ts, now);
         if (v == CONSUMER_TAKEN && g->options.policy.max_deliver > 0 && g->ahead != NULL &&
             is_latest_delivery(g, h))
-            record_unsent(g, h->seq, false);
+            record_last_delivery_unsent(g, h->seq, false);
         return v != CONSUMER_BACKPRESSURE;
     }
     case HELD_ANSWER:

@@ -233,9 +233,7 @@ uint64_t stream_group_last_erase(const struct stream_group *);
 /* [leader] Takes the erases up to this log index out of later snapshots, because every member has performed
  * them. Returns false if it could not propose that. */
 bool stream_group_forget_erases(struct stream_group *, uint64_t through);
-/* Makes the next turn save a snapshot. If the last attempt has failed, it also ends the catch-ups from the
- * log.
- */
+/* Makes the next turn save a snapshot. After a failed attempt, it also cancels catch-ups from the log. */
 void stream_group_compact_now(struct stream_group *);
 
 struct stream_group_status {

@@ -283,10 +283,10 @@ static void apply_remove(struct stream_group *g, const struct entry_remove *r, u
     const bool is_broken = stream_apply(g->stream, &e, now, &gone) == STREAM_BROKEN;
     if (is_broken)
         group_stop(g, STREAM_GROUP_BROKEN, "a message could not be removed");
-    /* The store also overwrites a message that was removed before. */
-    if (e.erase && r->seq > 0 && r->seq <= g->cursor && !group_note_erase(g, r->seq, index))
+    /* An erase also overwrites the bytes of a message that was removed earlier. */
+    if (e.erase && r->seq > 0 && r->seq <= g->cursor && !group_record_message_erase(g, r->seq, index))
         group_stop(g, STREAM_GROUP_BROKEN, "an erase could not be recorded");
-    /* A broken replica sends no refusal: the others remove the message, and so does this one later. */
+    /* A broken replica sends no error, because the other replicas do remove the message. */
     if (!is_broken && group_leads(g) && r->requester.client.len > 0)
         g->sink.removed(g->sink.ctx, r, gone > 0 ? NULL : &why);
 }
@@ -548,7 +548,7 @@ bool group_apply(struct stream_group *g, int64_t now)
 {
     size_t budget = STEP_SIZE;
     uint64_t deadline = turn_deadline();
-    while (group_repeat_erases(g) && g->log.first != NULL && budget > 0 && turn_spent() < deadline &&
+    while (group_apply_missed_erases(g) && g->log.first != NULL && budget > 0 && turn_spent() < deadline &&
            !is_held(g)) {
         struct committed *c = g->log.first;
         if (!apply_index(g, c, now, &budget))

@@ -8,7 +8,7 @@
 
 #include "base/turn_work.h"
 
-bool group_note_erase(struct stream_group *g, uint64_t seq, uint64_t index)
+bool group_record_message_erase(struct stream_group *g, uint64_t seq, uint64_t index)
 {
     uint8_t name[UV_MAX_BYTES], value[UV_MAX_BYTES];
     SCOPED_BUF fact = {0};
@@ -20,7 +20,7 @@ bool group_note_erase(struct stream_group *g, uint64_t seq, uint64_t index)
     return !fact.failed && stream_apply_fact(g->stream, buf_view(&fact), g->cursor) == STORE_OK;
 }
 
-static const struct fact *next_erase(const struct stream_group *g, const struct fact *f)
+static const struct fact *next_erase_record(const struct stream_group *g, const struct fact *f)
 {
     do
         f = facts_next(stream_facts(g->stream), f);
@@ -30,7 +30,7 @@ static const struct fact *next_erase(const struct stream_group *g, const struct 
 
 enum store_rc group_list_missed_erases(struct stream_group *g, uint64_t index)
 {
-    for (const struct fact *f = NULL; (f = next_erase(g, f)) != NULL;) {
+    for (const struct fact *f = NULL; (f = next_erase_record(g, f)) != NULL;) {
         struct byte_reader name = byte_reader_of(f->name);
         buf_u64(&g->missed_erases, take_uv(&name));
     }
@@ -43,15 +43,15 @@ struct gap_search {
     bool found;
 };
 
-static bool check_first_gap(void *search, uint64_t first, uint64_t last)
+static bool check_sequence_in_deleted_range(void *search, uint64_t first, uint64_t last)
 {
     struct gap_search *s = search;
     s->found = first <= s->seq && s->seq <= last;
     return last < s->seq;
 }
 
-/* Overwrites an erased message's record if the snapshot has removed the message. A FACT_ERASED alone never
- * removes one. The snapshot's manifest already has what the erase means for a tier. */
+/* Overwrites an erased message's bytes, but only if the snapshot has removed the message. A tier needs no
+ * action, because the snapshot's manifest already reflects the erase. */
 static enum store_rc erase_if_removed(struct store *local, uint64_t seq)
 {
     struct store_state st;
@@ -60,11 +60,12 @@ static enum store_rc erase_if_removed(struct store *local, uint64_t seq)
     struct gap_search search = {seq, seq < st.first};
     if (seq == 0 || seq > st.last)
         return STORE_OK;
-    enum store_rc rc = search.found ? STORE_OK : store_deleted_from(local, seq, check_first_gap, &search);
+    enum store_rc rc =
+        search.found ? STORE_OK : store_deleted_from(local, seq, check_sequence_in_deleted_range, &search);
     return rc == STORE_OK && search.found ? store_remove(local, seq, STORE_REMOVE_ERASE, &removed) : rc;
 }
 
-bool group_repeat_erases(struct stream_group *g)
+bool group_apply_missed_erases(struct stream_group *g)
 {
     struct byte_buf *left = &g->missed_erases;
     if (left->len == 0)
@@ -92,7 +93,7 @@ uint64_t stream_group_last_erase(const struct stream_group *g)
 /* A FACT_ERASED with an index beyond the log comes from the Raft group that a backup was taken from. */
 bool stream_group_forget_erases(struct stream_group *g, uint64_t through)
 {
-    for (const struct fact *f = NULL; (f = next_erase(g, f)) != NULL;) {
+    for (const struct fact *f = NULL; (f = next_erase_record(g, f)) != NULL;) {
         if ((fact_number(f) <= through || fact_number(f) > g->processed + 1) &&
             !stream_record(g->stream, FACT_ERASED, f->name, SLICE_EMPTY))
             return false;

@@ -128,7 +128,8 @@ void group_policy_restart(struct stream_group *g)
  * counts only where several consumers share a message, or max_age may have to wait for one. */
 static bool has_changes(const struct stream_group *g, const struct stream_policy *configured)
 {
-    bool spares_jobs = configured->limits.max_age_ns > 0 && stream_expiry_waits(stream_config(g->stream));
+    bool spares_jobs =
+        configured->limits.max_age_ns > 0 && stream_max_age_awaits_dead_letters(stream_config(g->stream));
     return g->policy.updated_index > g->policy.proposed_index ||
            !stream_policy_equal(configured, &g->policy.proposed) ||
            ((configured->interest || spares_jobs || stream_is_copied_queue(g->stream)) && g->policy.changed);

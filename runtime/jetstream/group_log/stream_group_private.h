@@ -74,7 +74,7 @@ struct stream_group {
     bool waits;             /* see stream_group_hold */
     uint64_t losses;        /* the last value of stream_losses that was handled */
 
-    /* The sequences, 8 bytes each, that the snapshot at `missed_through` has erased, and this replica not. */
+    /* The sequences (8 bytes each) of snapshot `missed_through` that this replica has yet to erase. */
     struct byte_buf missed_erases;
     uint64_t missed_through;
 
@@ -157,11 +157,11 @@ slice group_facts_of(slice state);
 
 /* ---- stream_group_erases.c: erases that a replica has missed ---- */
 /* Records that the entry at `index` has erased a message. Returns false on allocation failure. */
-bool group_note_erase(struct stream_group *, uint64_t seq, uint64_t index);
+bool group_record_message_erase(struct stream_group *, uint64_t seq, uint64_t index);
 /* Queues the erases that the snapshot at `index`, which was just installed, lists as FACT_ERASED. */
 enum store_rc group_list_missed_erases(struct stream_group *, uint64_t index);
 /* Performs queued erases as far as the turn and the disk allow. Returns true if none is left. */
-bool group_repeat_erases(struct stream_group *);
+bool group_apply_missed_erases(struct stream_group *);
 
 /* ---- stream_group_policy.c: limits and the time as log entries ---- */
 /* group_policy_write appends the current policy with its term and meta index. group_policy_read reads such a

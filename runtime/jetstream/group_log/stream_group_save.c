@@ -127,8 +127,8 @@ void stream_group_compact_now(struct stream_group *g)
     g->save_after = STORE_TIME_NONE;
 }
 
-/* With `always`, a follower needs the snapshot within seconds. Its own earlier catch-up may have postponed
- * the first attempt, so the next one must not wait for STATE_RETRY. */
+/* With `always`, a follower needs the snapshot within seconds. That follower's earlier catch-up may have
+ * postponed the first attempt, so the next attempt must not wait for STATE_RETRY. */
 void stream_group_compact_soon(struct stream_group *g, bool always)
 {
     if (always && g->since_entries > 0)

@@ -58,8 +58,8 @@ static void write_client_info(const struct js_account *a, const struct origin *f
         json->len = 0;
 }
 
-/* Slows a client that sends requests faster than its account's are served. Its backlog would otherwise delay
- * the requests of other clients, and then have them dropped. A large request counts as several. */
+/* Slows a client that sends API requests faster than they are served. Its backlog would otherwise delay other
+ * clients' requests, and then cause them to be dropped. A large request counts as several. */
 static void pace_requests(struct js_account *a, struct delivery *d, const struct message *m)
 {
     enum { PACED_FROM = 256, DOUBLES_EACH = 64, DOUBLINGS_MAX = 14, USUAL_BYTES = 4096, FIRST_NS = 1000 };
@@ -216,8 +216,8 @@ static void close_all(struct js_account *a, bool destroy)
     count_stream_closed(a, STORE_OK);
 }
 
-/* Begins to close the account's streams, each on its own loop. Their files stay, and so does what they have
- * in memory (hosted/dormant.h). */
+/* Begins to close the account's streams, each on its own loop. Their files and their in-memory state are kept
+ * (hosted/dormant.h). */
 static void disable(struct js_account *a)
 {
     JS_ASSERT_API_LOOP(a->node);

@@ -20,7 +20,7 @@ static void delete_direct_consumers(struct js_account *a, slice stream)
         return;
     for (size_t i = s->consumers.count; i-- > 0;) {
         struct catalog_consumer *c = s->consumers.items[i].value;
-        if (!catalog_consumer_ends_with_lead(c))
+        if (!catalog_must_delete_consumer_on_stepdown(c))
             continue;
         bool deleted = js_delete_local_consumer(a, c, JS_REMOVAL_REQUESTED);
         log_limited_key(a->node->options.log, LOG_WRN, a->account->name,
@@ -94,7 +94,7 @@ void js_node_on_event(struct js_event *e)
         js_marks_propose_barrier(c);
         return;
     case JS_EVENT_UNRESTORED:
-        js_clustered_keep_unrestored(r->account, r->stream, r->number);
+        js_clustered_keep_unrestored_offline(r->account, r->stream, r->number);
         return;
     case JS_EVENT_REQUEST_RELEASED:
         js_clustered_repeat(c, CONTAINER_OF(e, struct js_released_request, event));

@@ -67,10 +67,11 @@ static bool api_all_mapped(void *ctx, slice account, slice subject, bool (*fn)(v
     return account_mappings_all(share == NULL ? NULL : share->mappings, subject, fn, fn_ctx);
 }
 
-static bool api_fits_replicas(void *ctx, const struct catalog_stream *s, const struct stream_config *next)
+static bool has_account_quota_for_replicas(void *ctx, const struct catalog_stream *s,
+                                           const struct stream_config *next)
 {
     const struct js_node *n = ctx;
-    return n->clustered == NULL || js_sizes_fit_replicas(n->clustered, s, next);
+    return n->clustered == NULL || js_sizes_has_quota_for_replicas(n->clustered, s, next);
 }
 
 static struct js_usage api_usage(void *ctx, slice account, int64_t replicas)
@@ -144,7 +145,7 @@ static void make_engines(struct js_node *n)
                                        .ignores_case = root_ignores_case(&n->root),
                                        .has_interest = api_interest,
                                        .all_mapped = api_all_mapped,
-                                       .fits_replicas = api_fits_replicas,
+                                       .fits_replicas = has_account_quota_for_replicas,
                                        .ctx = n,
                                        .changes = &o->delivery->catalog_changes};
     if (mo.ignores_case)
@@ -165,7 +166,7 @@ static void make_engines(struct js_node *n)
                                                .random = api_random,
                                                .log = api_log,
                                                .disposition = js_clustered_responder,
-                                               .postpone = js_clustered_postpone,
+                                               .postpone = js_clustered_defer_error_reply,
                                                .alternates = api_alternates,
                                                .failed_streams = api_failed_streams,
                                                .has_failed = api_has_failed},
@@ -451,7 +452,7 @@ void js_node_loop_reloaded(struct js_node *n, struct net_loop *l)
     for (struct hosted_stream *h = n->shards[l->index].streams; h != NULL; h = h->next) {
         hosted_stream_reload(h);
         if (h->replica != NULL)
-            replica_reload(h->replica);
+            replica_apply_reloaded_features(h->replica);
     }
 }
 

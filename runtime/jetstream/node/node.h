@@ -22,7 +22,7 @@
 struct finding;
 struct js_node;
 
-/* What a server answers although it may be outdated, with the header Midge-Stale. */
+/* Which reads a server answers from possibly outdated state, with the header Midge-Stale. */
 enum js_stale_reads {
     JS_STALE_INFOS, /* infos, and the gets of a mirror that is cut off from its origin */
     JS_STALE_ALL,   /* also the gets of a replica without a quorum: `stale_reads: true` */
@@ -67,7 +67,7 @@ struct js_node_options {
     struct net_loops *loops; /* at least two workers: the shards, and last the API loop */
     struct delivery_host *delivery;
     const struct accounts_ref *accounts;
-    /* [any] Gets the ID of this server's volume, and that of each other member. May be NULL. */
+    /* [any] Is called with the volume ID of this server, and of each other member. May be NULL. */
     void (*knows_volume)(void *ctx, slice id, bool is_own);
     void *knows_volume_ctx;
     const char *dir;     /* the store directory; streams are in its subdirectory "jetstream" */
@@ -141,8 +141,8 @@ void js_node_route_changed(struct js_node *, slice server_name, bool there);
 /* [any] Reports a leaf node connection to a hub in the system account. Returns whether both sides form one
  * JetStream system. On a standalone server that is `same_domain`. */
 bool js_node_joins(struct js_node *, bool same_domain);
-/* [any] Returns whether this server's cluster is known, also from an earlier run, not to extend a hub. */
-bool js_node_is_apart_from_hub(const struct js_node *);
+/* [any] Returns whether this cluster is known, maybe from a past run, not to extend a hub's JetStream. */
+bool js_node_is_independent_of_hub(const struct js_node *);
 /* [any] Allows or forbids this server to lead the account's replicated streams and consumers. When it is
  * forbidden, the server steps down. */
 void js_node_allow_leadership(struct js_node *, slice account, bool on);

@@ -78,7 +78,7 @@ static void report_dead_letter_stream(void *ctx, const void *owner)
     w->fn(w->ctx, &w->view);
 }
 
-static void walk_dead_letters(const struct catalog_stream *s, struct dead_letter_walk w)
+static void visit_dead_letter_streams(const struct catalog_stream *s, struct dead_letter_walk w)
 {
     for (size_t i = 0; i < s->consumers.count; i++) {
         const struct catalog_consumer *c = s->consumers.items[i].value;
@@ -97,14 +97,15 @@ static void walk_dead_letters(const struct catalog_stream *s, struct dead_letter
     }
 }
 
-void js_view_dead_letters(const struct js_node *n, void (*fn)(void *ctx, const struct js_dead_letter_view *),
-                          void *ctx)
+void js_view_each_dead_letter_stream(const struct js_node *n,
+                                     void (*fn)(void *ctx, const struct js_dead_letter_view *), void *ctx)
 {
     JS_ASSERT_API_LOOP(n);
     for (const struct js_account *a = n->accounts; a != NULL; a = a->next) {
         const struct catalog_account *m = catalog_account(n->meta, a->account->name);
         for (size_t i = 0; m != NULL && i < m->streams.count; i++)
-            walk_dead_letters(m->streams.items[i].value, (struct dead_letter_walk){.fn = fn, .ctx = ctx});
+            visit_dead_letter_streams(m->streams.items[i].value,
+                                      (struct dead_letter_walk){.fn = fn, .ctx = ctx});
     }
 }
 
@@ -184,7 +185,7 @@ void js_view_end(struct js_node *n, struct net_loop *l, struct js_view_walk *w)
 /* ---- a stream ---- */
 
 /* The counts are unreliable after a failed write: the store can look empty or hold a part of a batch. */
-static bool has_counts(const struct hosted_stream *h)
+static bool has_reliable_message_counts(const struct hosted_stream *h)
 {
     return stream_read_error(h->engine) == STORE_OK;
 }
@@ -192,7 +193,8 @@ static bool has_counts(const struct hosted_stream *h)
 void js_view_stream(struct hosted_stream *h, struct js_stream_view *v)
 {
     JS_ASSERT_OWNER(h->shard);
-    const struct store_state st = has_counts(h) ? hosted_store_state(h) : (struct store_state){0};
+    const struct store_state st =
+        has_reliable_message_counts(h) ? hosted_store_state(h) : (struct store_state){0};
     *v = (struct js_stream_view){.account = h->account->name,
                                  .name = slice_str(h->name),
                                  .messages = st.msgs,
@@ -278,7 +280,7 @@ struct consumer_figures js_view_consumer_figures(const struct js_consumer_view *
 void js_view_consumer_details(const struct js_consumer_view *c, struct codec_json_writer *w)
 {
     if (c->engine != NULL)
-        consumer_monitor_features_write(w, c->engine);
+        consumer_write_order_and_dead_letters(w, c->engine);
     if (c->engine != NULL && c->replica != NULL)
         put_cluster(c->stream, true, c->replica, w);
 }
@@ -384,14 +386,14 @@ struct js_stream_figures js_view_stream_figures(struct hosted_stream *h)
         .leader = replica_group(h) == NULL ? h->shard->node->options.server : SLICE_EMPTY,
         .max_msgs = config->max_msgs,
         .max_bytes = config->max_bytes,
-        .has_state = has_counts(h),
-        .numbers = has_counts(h) ? stream_figures_of(h->engine) : (struct stream_figures){}};
+        .has_state = has_reliable_message_counts(h),
+        .numbers = has_reliable_message_counts(h) ? stream_figures_of(h->engine) : (struct stream_figures){}};
 }
 
-uint64_t js_view_stream_count(struct hosted_stream *h, struct store_filter filter)
+uint64_t js_view_count_matching_messages(struct hosted_stream *h, struct store_filter filter)
 {
     JS_ASSERT_OWNER(h->shard);
-    return stream_count_at_most(h->engine, filter);
+    return stream_match_count_upper_bound(h->engine, filter);
 }
 
 struct store *js_view_stream_store(struct hosted_stream *h)
@@ -404,7 +406,7 @@ void js_view_stream_details(struct hosted_stream *h, struct codec_json_writer *w
 {
     if (replica_group(h) != NULL)
         put_cluster(h, false, NULL, w);
-    if (has_counts(h))
+    if (has_reliable_message_counts(h))
         stream_tier_state_write(h->engine, w);
     write_origins(h, w);
 }
@@ -419,7 +421,7 @@ void js_view_write(struct hosted_stream *h, struct codec_json_writer *w, int par
         codec_json_key(w, SLICE_LIT("config"));
         stream_config_write(w, stream_config(h->engine));
     }
-    if (has_counts(h)) {
+    if (has_reliable_message_counts(h)) {
         codec_json_key(w, SLICE_LIT("state"));
         stream_state_write(h->engine, w, &(struct stream_info_options){.lists = NULL});
     } else {

@@ -14,27 +14,27 @@
 
 struct js_stream_figures {
     slice account, name, raft_group;
-    slice leader; /* This server's name without a Raft group; otherwise see js_view_stream_details. */
+    slice leader; /* The leader's name, which is this server's if the stream has no Raft group. */
     int64_t max_msgs, max_bytes;
     bool has_state; /* False if the stream cannot read its files. `numbers` is zero then. */
     struct stream_figures numbers;
 };
 struct js_stream_figures js_view_stream_figures(struct hosted_stream *);
 void js_view_stream_details(struct hosted_stream *, struct codec_json_writer *);
-/* Works like stream_count_at_most. The stream must have `has_state`. */
-uint64_t js_view_stream_count(struct hosted_stream *, struct store_filter);
+/* Returns an upper bound of the matching messages (stream_match_count_upper_bound). Requires `has_state`. */
+uint64_t js_view_count_matching_messages(struct hosted_stream *, struct store_filter);
 /* Returns the store, which the caller may only read. The stream must have `has_state`. */
 struct store *js_view_stream_store(struct hosted_stream *);
 
-/* A pair of a consumer and a stream that stores its dead letters, whose subjects match the pattern. */
+/* A consumer, and one stream whose subjects overlap the pattern of that consumer's dead letters. */
 struct js_dead_letter_view {
     slice account, stream, pattern;
     slice origin, consumer; /* The consumer's stream, and its name. */
     size_t streams;         /* The number of streams that store this consumer's dead letters. */
 };
 /* [API loop] Calls `fn` for each js_dead_letter_view of this server. It ignores mappings and imports. */
-void js_view_dead_letters(const struct js_node *, void (*fn)(void *ctx, const struct js_dead_letter_view *),
-                          void *ctx);
+void js_view_each_dead_letter_stream(const struct js_node *,
+                                     void (*fn)(void *ctx, const struct js_dead_letter_view *), void *ctx);
 
 struct consumer_replica;
 struct js_consumer_view {

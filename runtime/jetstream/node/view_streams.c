@@ -47,9 +47,8 @@ static const char *stream_trouble(const struct hosted_stream *h, char text[JS_HE
 }
 
 /* Returns true for a stream that has only just been created, and may still lack its files or its first
- * leader. After a restart it returns false, because the next member must not stop before this one has caught
- * up. */
-static bool is_starting(const struct hosted_stream *h)
+ * leader. It is false after a restart, so that a rolling restart waits until this member has caught up. */
+static bool is_newly_created_stream(const struct hosted_stream *h)
 {
     const int64_t created = stream_created(h->engine);
     return created > h->shard->node->writer.run.now &&
@@ -66,7 +65,7 @@ static bool check_replica(const struct hosted_stream *h, struct finding about,
     bool has_leader = hosted_stream_leads(h) || atomic_load(&h->role.leader) != 0;
     /* A replica that only waits for room under a storage limit passes the probe. A restart would not help,
      * and the replica follows again while another member restarts. */
-    bool is_excused = damage.awaits_limit || (is_starting(h) && !damage.rests);
+    bool is_excused = damage.awaits_limit || (is_newly_created_stream(h) && !damage.rests);
     bool fails = why != NULL && (!is_excused || damage.is_broken || damage.is_damaged);
     /* The replica has stopped after a failed write. */
     bool lacks_disk = damage.rests && !damage.awaits_limit;
@@ -108,7 +107,7 @@ static bool check_service(const struct hosted_stream *h, struct finding about,
 {
     char text[JS_HEALTH_TEXT];
     if (!hosted_stream_is_ready(h)) {
-        about.passes_probe = h->shard->node->clustered == NULL || is_starting(h);
+        about.passes_probe = h->shard->node->clustered == NULL || is_newly_created_stream(h);
         problem_report(sink, PROBLEM_STREAM_NOT_READY, about, "%s",
                        about.passes_probe ? "is being opened" : "stream not found");
         if (!about.passes_probe)
@@ -181,14 +180,15 @@ static bool can_skip_consumer(const struct hosted_stream *h, size_t i)
     if (i + PREFETCH_AHEAD < all->count)
         prefetch(&((const struct hosted_consumer *)all->items[i + PREFETCH_AHEAD].value)->is_calm);
     /* This check runs only in the simulations. */
-    assert(!h->shard->loop->env->one_thread || !c->is_calm || consumer_is_calm(c->engine));
-    return c->is_calm && (c->target_initial == 0 || api_guard_initial_is_safe(h->account, c->target_initial));
+    assert(!h->shard->loop->env->one_thread || !c->is_calm || consumer_can_skip_problem_scan(c->engine));
+    return c->is_calm &&
+           (c->target_initial == 0 || api_guard_first_byte_rules_out_api(h->account, c->target_initial));
 }
 
-static void check_calm(struct hosted_consumer *c)
+static void update_skip_scan_flag(struct hosted_consumer *c)
 {
     const slice target = consumer_config(c->engine)->deliver_subject;
-    consumer_check_calm(c->engine, &c->is_calm);
+    consumer_bind_skip_scan_flag(c->engine, &c->is_calm);
     c->target_initial = target.len == 0 || api_guard_is_inbox(target) ? 0 : target.ptr[0];
     c->is_calm &= target.len == 0 || target.ptr[0] != 0;
 }
@@ -226,11 +226,12 @@ static void put_unmatched_subject(void *ctx, slice subject, uint64_t jobs)
     codec_quote(detail, slice_first(subject, 128));
 }
 
-static void check_jobs(const struct hosted_stream *h, struct finding about, const struct finding_sink *sink)
+static void report_unmatched_and_overdue_jobs(const struct hosted_stream *h, struct finding about,
+                                              const struct finding_sink *sink)
 {
     SCOPED_OUT unmatched = MUST_OUT;
     if (hosted_stream_leads(h) && hosted_stream_is_ready(h))
-        stream_each_unmatched(h->engine, put_unmatched_subject, &unmatched);
+        stream_each_subject_without_consumer(h->engine, put_unmatched_subject, &unmatched);
     if (unmatched.len > 0)
         problem_report(sink, PROBLEM_JOBS_UNMATCHED, about, "%.*s", LOG_SLICE(codec_out_slice(&unmatched)));
     const struct overdue_jobs jobs = stream_overdue_jobs(h->engine);
@@ -292,7 +293,7 @@ static size_t check_consumers(const struct hosted_stream *h, struct finding abou
         struct hosted_consumer *c = h->consumers.hosted.items[i].value;
         if (!is_stopped && can_skip_consumer(h, i))
             continue;
-        check_calm(c);
+        update_skip_scan_flag(c);
         about.consumer = h->consumers.hosted.items[i].name;
         struct silencer silencer,
             not_unread = {{pass_unless_silenced, &not_unread}, sink, {.has[PROBLEM_CONSUMER_UNREAD] = true}};
@@ -343,7 +344,7 @@ static size_t check_stream(struct hosted_stream *h, const struct finding_sink *s
     hosted_latency_begin(h);
     check_publishes(h, about, sink);
     check_targets(h, about, sink);
-    check_jobs(h, about, sink);
+    report_unmatched_and_overdue_jobs(h, about, sink);
     hosted_source_find_problems(h, about, sink);
     mqtt_hooks.node.find_problems(h, sink);
     size_t consumers = check_consumers(h, about, fails, sink);

@@ -131,18 +131,18 @@ static void send_hello(struct js_cluster *c, bool wants_reply)
         memcpy(body + AT_MEMBERS + i * sizeof(raft_id), &s.peers.ids[i], sizeof(raft_id));
     size_t size = AT_MEMBERS + members * sizeof(raft_id);
     size += js_volumes_write(c, s.peers.ids, members, body + size);
-    size += js_generations_write(c, s.peers.ids, members, body + size);
-    js_restarts_record(c, &s);
+    size += js_generations_encode(c, s.peers.ids, members, body + size);
+    js_restarts_record_committed_restart(c, &s);
     const uint64_t unled = c->restarts.unled * RAFT_MS, wall = (uint64_t)env_wall_ns(c->options.env);
     put_u64(body + size, unled != 0 && unled < wall ? unled : wall);
     size += sizeof(uint64_t);
-    size += js_restarts_write(c, body + size);
-    size += js_meetings_write(c, body + size);
+    size += js_restarts_encode_history(c, body + size);
+    size += js_startup_quorums_encode(c, body + size);
     js_wire_publish(wire_of(c), wire_of(c)->account, SLICE_LIT(JS_HELLO_SUBJECT), SLICE_EMPTY,
                     slice_make(body, size));
 }
 
-void js_identity_send_hello(struct js_cluster *c)
+void js_identity_announce_cluster_id(struct js_cluster *c)
 {
     if (c->meta.group != NULL)
         send_hello(c, false);
@@ -281,9 +281,9 @@ struct census {
     bool quorum_agrees;   /* a quorum has stated our ID */
     bool quorum_possible; /* a quorum is online and not foreign */
     bool all_agree;
-    /* The number of members whose hello is from an earlier term than our last entry, as in rule 10. */
+    /* The number of members that have announced an earlier term than our last entry's (rule 10). */
     uint32_t behind;
-    bool branched, branch_leads; /* A member's history contradicts ours; and it has a leader. */
+    bool branched, branch_leads; /* A member's history contradicts ours; such a member has a leader. */
 };
 
 static struct census take_census(const struct js_cluster *c, const struct raft_status *s)
@@ -499,8 +499,8 @@ bool js_identity_may_join(struct js_cluster *c, bool connected)
 
 /* ---- messages ---- */
 
-/* Returns the part of a hello that begins with the sender's clock, or nothing. */
-static slice hello_from_clock_field(slice hello)
+/* Returns the hello message from its clock field onward, or an empty slice. */
+static slice skip_to_clock_in_id_announcement(slice hello)
 {
     const size_t count = members_of(hello).len / sizeof(raft_id);
     return slice_from(hello, AT_MEMBERS + count * sizeof(raft_id) + JS_VOLUMES_SIZE(count) +
@@ -509,9 +509,9 @@ static slice hello_from_clock_field(slice hello)
 
 /* Returns whether the sender was restored to a time before the restart that began `term`, and has started
  * with a clock before that restart. A term is the time of its restart in milliseconds (raft/rollback.c). */
-static bool predates_restart(const struct js_hello *h, slice hello, uint64_t term)
+static bool is_sender_state_older_than_restart(const struct js_hello *h, slice hello, uint64_t term)
 {
-    const slice wall = hello_from_clock_field(hello);
+    const slice wall = skip_to_clock_in_id_announcement(hello);
     return h->founded && term - h->term > RAFT_TERM_LEAP && wall.len >= sizeof(uint64_t) &&
            (int64_t)get_u64(wall.ptr) / RAFT_MS < (int64_t)term;
 }
@@ -519,13 +519,13 @@ static bool predates_restart(const struct js_hello *h, slice hello, uint64_t ter
 /* Compares the history that a member's hello states with ours, for rule 13. */
 static void compare_histories(const struct js_cluster *c, struct js_hello *h, slice hello)
 {
-    const slice wall = hello_from_clock_field(hello), restarts = slice_from(wall, sizeof(uint64_t));
+    const slice wall = skip_to_clock_in_id_announcement(hello), restarts = slice_from(wall, sizeof(uint64_t));
     if (h->id != c->identity.id || !h->founded || h->blank || h->server == c->self || restarts.len == 0 ||
         !is_member(c, h->server) || is_blank(c))
         return;
     h->clock = get_u64(wall.ptr) / RAFT_MS;
-    h->branched = js_restarts_show_other_history(c, restarts);
-    js_meetings_compare(c, h, restarts);
+    h->branched = js_restarts_has_member_diverged(c, restarts);
+    js_startup_quorums_compare_with_member(c, h, restarts);
 }
 
 bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
@@ -550,8 +550,9 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
     h.recalls = h.id != 0 && js_volumes_own_differs(c, volumes, own_place) &&
                 follow_recall(c, h.server, members, m->came);
     const struct raft_status s = js_group_state(c->meta.group);
-    h.behind = h.term < s.pterm && (h.leader != 0 || predates_restart(&h, m->data, s.pterm));
-    const slice restarts = slice_from(hello_from_clock_field(m->data), sizeof(uint64_t));
+    h.behind =
+        h.term < s.pterm && (h.leader != 0 || is_sender_state_older_than_restart(&h, m->data, s.pterm));
+    const slice restarts = slice_from(skip_to_clock_in_id_announcement(m->data), sizeof(uint64_t));
     compare_histories(c, &h, m->data);
     const struct js_hello *before = hello_of(c, h.server, m->came);
     bool foreign = is_foreign(c, &h), was_foreign = is_foreign(c, before);
@@ -562,7 +563,7 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
     if (!foreign && !d->kept_out && h.server == s.leader && h.leader == s.leader && h.term == s.term &&
         s.current) {
         js_restarts_adopt_from_leader(c, restarts);
-        js_meetings_adopt_from_leader(c, js_restarts_skip_in_hello(restarts));
+        js_startup_quorums_adopt_from_leader(c, js_restarts_skip_encoded_history(restarts));
     }
     if (d->id == 0 && s.leading)
         choose_cluster_id(c, &s);
@@ -571,10 +572,10 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
         store_cluster_id(c, h.id);
     bool needed = !foreign && !is_rival(c, &h) && js_volumes_read(c, h.server, volumes, own_place);
     if (!foreign && !is_rival(c, &h))
-        needed |= js_generations_read(c, h.server, members,
-                                      slice_from(volumes, JS_VOLUMES_SIZE(members.len / sizeof(raft_id))));
+        needed |= js_generations_merge_from_member(
+            c, h.server, members, slice_from(volumes, JS_VOLUMES_SIZE(members.len / sizeof(raft_id))));
     if (h.meets)
-        needed |= js_meetings_read(c, js_restarts_skip_in_hello(restarts));
+        needed |= js_startup_quorums_merge_from_member(c, js_restarts_skip_encoded_history(restarts));
     if (needed || body[AT_WANTS_REPLY] != 0)
         send_hello(c, false);
     if (claims_us(c, &h))
@@ -703,7 +704,7 @@ int js_identity_open(struct js_cluster *c)
     if (error == 0)
         error = js_restarts_open(c);
     if (error == 0)
-        error = js_meetings_open(c);
+        error = js_startup_quorums_load(c);
     if (error != 0)
         return error;
     js_member_names_open(c);

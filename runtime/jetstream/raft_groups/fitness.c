@@ -76,7 +76,7 @@ bool js_peer_is_sound(const struct js_peer *p)
 }
 
 /* [any] Returns whether the API loop is stuck in an fsync, and so can neither check the disk nor report. */
-static bool api_hangs(const struct js_cluster *c)
+static bool is_api_loop_stuck_on_disk(const struct js_cluster *c)
 {
     const int64_t since = atomic_load_explicit(&c->api_loop->busy_since, memory_order_relaxed);
     return since != 0 && env_mono_ns(c->options.env) - since >= API_HANGS_AFTER;
@@ -84,7 +84,7 @@ static bool api_hangs(const struct js_cluster *c)
 
 bool js_cluster_disk_fails(const struct js_cluster *c)
 {
-    return atomic_load(&c->fitness.disk_fails) || api_hangs(c);
+    return atomic_load(&c->fitness.disk_fails) || is_api_loop_stuck_on_disk(c);
 }
 
 /* ---- groups ---- */
@@ -138,7 +138,8 @@ bool js_group_has_able_peer(const struct js_cluster *c, const struct raft_group 
 
 bool js_group_prefers_peer(const struct js_cluster *c, const struct raft_group *g)
 {
-    return (!js_group_member_can_serve(c, g, c->self) || api_hangs(c)) && js_group_has_able_peer(c, g);
+    return (!js_group_member_can_serve(c, g, c->self) || is_api_loop_stuck_on_disk(c)) &&
+           js_group_has_able_peer(c, g);
 }
 
 bool js_group_review(struct js_cluster *c, struct raft_group *g, const struct js_lag *lag)
@@ -297,21 +298,21 @@ void js_fitness_review(struct js_cluster *c)
     net_gather(c->options.loops, c->options.review, on_reviewed, c->options.meta_ctx);
 }
 
-void js_fitness_watch(void *wire)
+void js_fitness_watch_for_api_loop_hang(void *wire)
 {
     struct js_wire *w = wire;
     struct js_cluster *c = w->cluster;
     struct net_loop *l = w->delivery->loop;
-    const bool hangs = api_hangs(c);
+    const bool hangs = is_api_loop_stuck_on_disk(c);
     if (hangs && !w->saw_api_hang)
         log_limited(
             c->options.log, LOG_WRN,
             "JetStream's API waits for the disk. This server gives up what it leads where another one "
             "can serve");
-    if (hangs || w->saw_api_hang) /* A review after the hang ends the delays of elections. */
+    if (hangs || w->saw_api_hang) /* A review after the hang lets the groups campaign again. */
         c->options.review(l, c->options.meta_ctx);
     w->saw_api_hang = hangs;
-    net_arm(l, &w->watch, l->now + API_HANGS_AFTER / 3, js_fitness_watch, w);
+    net_arm(l, &w->watch, l->now + API_HANGS_AFTER / 3, js_fitness_watch_for_api_loop_hang, w);
 }
 
 void js_fitness_check(struct js_cluster *c)

@@ -33,13 +33,13 @@ static bool generation_file_path(const struct js_cluster *c, char path[DISK_PATH
     return root_path(&(struct store_root){.dir = c->options.dir}, path, ROOT_STAGING "/" GENERATION_NAME);
 }
 
-static bool records_path(const struct js_cluster *c, char path[DISK_PATH_MAX])
+static bool member_generations_file_path(const struct js_cluster *c, char path[DISK_PATH_MAX])
 {
     return root_path(&(struct store_root){.dir = c->options.dir}, path, "%.*s/_js_/_meta_/generations",
                      ROOT_TEXT(c->wires[c->api_loop->index].account->name));
 }
 
-static struct storage_port *port_of(const struct js_cluster *c)
+static struct storage_port *api_loop_storage_port(const struct js_cluster *c)
 {
     return c->options.ports[c->api_loop->index];
 }
@@ -55,7 +55,7 @@ static size_t find(const struct js_generations *g, raft_id server)
     return at;
 }
 
-static uint64_t known_generation(const struct js_cluster *c, raft_id server, raft_id volume)
+static uint64_t known_volume_generation(const struct js_cluster *c, raft_id server, raft_id volume)
 {
     const struct js_generations *g = &c->generations;
     size_t at = find(g, server);
@@ -64,7 +64,7 @@ static uint64_t known_generation(const struct js_cluster *c, raft_id server, raf
     return at < g->count && g->records[at].volume == volume ? g->records[at].generation : 0;
 }
 
-static void save_records(const struct js_cluster *c)
+static void save_member_generations(const struct js_cluster *c)
 {
     const struct js_generations *g = &c->generations;
     char path[DISK_PATH_MAX];
@@ -74,8 +74,8 @@ static void save_records(const struct js_cluster *c)
         memcpy(file + i * RECORD_SIZE + 8, &g->records[i].volume, sizeof(raft_id));
         put_u64(file + i * RECORD_SIZE + 16, g->records[i].generation / UPPER_STEP);
     }
-    int rc = records_path(c, path)
-                 ? storage_put_later(port_of(c), path, slice_make(file, g->count * RECORD_SIZE))
+    int rc = member_generations_file_path(c, path)
+                 ? storage_put_later(api_loop_storage_port(c), path, slice_make(file, g->count * RECORD_SIZE))
                  : -ENAMETOOLONG;
     if (rc != 0)
         log_limited(c->options.log, LOG_WRN, "JetStream could not record the members' generations: %s",
@@ -85,7 +85,7 @@ static void save_records(const struct js_cluster *c)
 static void record(struct js_cluster *c, const struct raft_status *s, struct js_generation_record r)
 {
     struct js_generations *g = &c->generations;
-    bool lasts = r.generation / UPPER_STEP != known_generation(c, r.server, r.volume) / UPPER_STEP;
+    bool lasts = r.generation / UPPER_STEP != known_volume_generation(c, r.server, r.volume) / UPPER_STEP;
     for (size_t i = g->count; i-- > 0;) {
         if (g->records[i].server == r.server || !js_group_has_member(s, g->records[i].server))
             g->records[i] = g->records[--g->count];
@@ -93,23 +93,23 @@ static void record(struct js_cluster *c, const struct raft_status *s, struct js_
     g->count -= g->count == RAFT_PEERS_MAX;
     g->records[g->count++] = r;
     if (lasts)
-        save_records(c);
+        save_member_generations(c);
 }
 
-size_t js_generations_write(const struct js_cluster *c, const raft_id *members, size_t count, uint8_t *out)
+size_t js_generations_encode(const struct js_cluster *c, const raft_id *members, size_t count, uint8_t *out)
 {
     for (size_t i = 0; i < count; i++) {
-        raft_id volume = js_volumes_of(c, members[i]);
+        raft_id volume = js_volume_of_server(c, members[i]);
         memcpy(out + JS_GENERATIONS_SIZE(i), &volume, sizeof volume);
-        put_u64(out + JS_GENERATIONS_SIZE(i) + sizeof volume, known_generation(c, members[i], volume));
+        put_u64(out + JS_GENERATIONS_SIZE(i) + sizeof volume, known_volume_generation(c, members[i], volume));
     }
     return JS_GENERATIONS_SIZE(count);
 }
 
-static void note_generation_stated_for_us(struct js_cluster *c, uint64_t stated)
+static void mark_own_volume_outdated(struct js_cluster *c, uint64_t stated)
 {
     struct js_generations *g = &c->generations;
-    if (!js_cluster_is_outdated(c))
+    if (!js_cluster_is_volume_outdated(c))
         log_wrn(c->options.log,
                 "JetStream runs on an earlier snapshot of volume %.8s. Its streams with one replica may lack "
                 "messages, and stay offline. If that is the wrong snapshot, stop the server and correct that",
@@ -117,7 +117,7 @@ static void note_generation_stated_for_us(struct js_cluster *c, uint64_t stated)
     g->stated = stated;
 }
 
-bool js_generations_read(struct js_cluster *c, raft_id sender, slice members, slice part)
+bool js_generations_merge_from_member(struct js_cluster *c, raft_id sender, slice members, slice part)
 {
     struct js_generations *g = &c->generations;
     const struct raft_status s = js_group_state(c->meta.group);
@@ -129,14 +129,14 @@ bool js_generations_read(struct js_cluster *c, raft_id sender, slice members, sl
         const uint8_t *at = part.ptr + JS_GENERATIONS_SIZE(i);
         const struct js_generation_record r = {raft_id_of((const char *)members.ptr + i * sizeof(raft_id)),
                                                raft_id_of((const char *)at), get_u64(at + sizeof(raft_id))};
-        if (r.volume == 0 || r.volume != js_volumes_of(c, r.server))
+        if (r.volume == 0 || r.volume != js_volume_of_server(c, r.server))
             continue;
-        uint64_t known = known_generation(c, r.server, r.volume);
+        uint64_t known = known_volume_generation(c, r.server, r.volume);
         is_behind |= r.generation < known;
         if (r.generation > known && r.server != c->self)
             record(c, &s, r);
         else if (r.generation > known && r.generation > g->stated)
-            note_generation_stated_for_us(c, r.generation);
+            mark_own_volume_outdated(c, r.generation);
     }
     if (!is_behind || c->api_loop->now < g->reply_at)
         return false;
@@ -146,12 +146,12 @@ bool js_generations_read(struct js_cluster *c, raft_id sender, slice members, sl
 
 /* ---- this volume ---- */
 
-bool js_cluster_is_outdated(const struct js_cluster *c)
+bool js_cluster_is_volume_outdated(const struct js_cluster *c)
 {
     return c->generations.stated > c->generations.own && c->generations.stated > c->generations.accepted;
 }
 
-void js_cluster_accept_generation(struct js_cluster *c)
+void js_cluster_accept_volume_rollback(struct js_cluster *c)
 {
     c->generations.accepted = c->generations.stated;
 }
@@ -164,7 +164,7 @@ static void on_written(struct storage_job *job, int rc)
     g->write = NULL;
     if (rc == 0) {
         g->own = w->generation;
-        js_identity_send_hello(c);
+        js_identity_announce_cluster_id(c);
     } else { /* The storage has logged the failure, and the next tick tries again. */
         g->is_lasting = true;
         atomic_store(&g->has_changed, true);
@@ -193,7 +193,7 @@ static bool write_own_generation(struct js_cluster *c, uint64_t generation)
     w->cluster = c;
     w->generation = generation;
     c->generations.write = w;
-    storage_submit(port_of(c), &w->job);
+    storage_submit(api_loop_storage_port(c), &w->job);
     return true;
 }
 
@@ -203,10 +203,10 @@ void js_generations_tick(struct js_cluster *c)
     const struct js_meta_upper *upper = c->options.meta;
     if (c->meta.group == NULL || c->options.volume == 0 || upper == NULL || upper->review_outdated == NULL)
         return;
-    if (js_cluster_is_outdated(c))
+    if (js_cluster_is_volume_outdated(c))
         upper->review_outdated(c->options.meta_ctx);
-    /* Growing before the comparison could overtake the generation that others know, and hide a rollback. */
-    if (js_cluster_is_outdated(c) || !upper->has_compared(c->options.meta_ctx) || g->write != NULL)
+    /* Raising the generation before comparing it with the other members' could hide a rollback. */
+    if (js_cluster_is_volume_outdated(c) || !upper->has_compared(c->options.meta_ctx) || g->write != NULL)
         return;
     if (g->accepted > g->own) {
         (void)write_own_generation(c, g->accepted); /* The next tick tries again. */
@@ -227,7 +227,7 @@ bool js_cluster_note_unreplicated_write(struct js_cluster *c)
     return !atomic_load_explicit(has_changed, memory_order_relaxed) && !atomic_exchange(has_changed, true);
 }
 
-void js_cluster_raise_generation(struct js_cluster *c, bool is_lasting)
+void js_cluster_raise_volume_generation(struct js_cluster *c, bool is_lasting)
 {
     c->generations.is_lasting |= is_lasting;
     if (is_lasting)
@@ -237,7 +237,7 @@ void js_cluster_raise_generation(struct js_cluster *c, bool is_lasting)
 
 /* ---- lifecycle ---- */
 
-/* A damaged file counts as an old one, so that the streams wait for an operator. */
+/* A damaged file counts as an old generation, so that the streams stay offline until an operator acts. */
 int js_generations_open(struct js_cluster *c)
 {
     struct js_generations *g = &c->generations;
@@ -248,7 +248,7 @@ int js_generations_open(struct js_cluster *c)
         generation_file_path(c, path) ? files_read(disk, path, OWN_SIZE, &own) : STORE_NOT_FOUND;
     if (rc == STORE_OK && own.len == OWN_SIZE && get_u64(own.ptr) == ~get_u64(own.ptr + 8))
         g->own = get_u64(own.ptr);
-    if (!files_trouble(rc) && records_path(c, path))
+    if (!files_trouble(rc) && member_generations_file_path(c, path))
         rc = files_read(disk, path, (size_t)RAFT_PEERS_MAX * RECORD_SIZE, &records);
     for (; rc == STORE_OK && g->count < records.len / RECORD_SIZE; g->count++) {
         const uint8_t *at = records.ptr + g->count * RECORD_SIZE;
@@ -264,6 +264,6 @@ int js_generations_open(struct js_cluster *c)
 void js_generations_close(struct js_cluster *c)
 {
     if (c->generations.write != NULL)
-        storage_detach(port_of(c), &c->generations.write->job);
+        storage_detach(api_loop_storage_port(c), &c->generations.write->job);
     c->generations.write = NULL;
 }

@@ -96,7 +96,7 @@ const char *js_group_health_error(const struct js_cluster *c, const struct raft_
         return NULL;
     bool heard = s.leader != 0 && find_status(raft_node_raft(raft_group_node(g)), s.leader, &leader) &&
                  leader.last_heard > 0 && raft_group_now(g) - leader.last_heard <= RAFT_LIVE;
-    const int64_t in_sync_at = raft_in_sync_at(raft_node_raft(raft_group_node(g)));
+    const int64_t in_sync_at = raft_last_in_sync_time(raft_node_raft(raft_group_node(g)));
     heard |= in_sync_at > 0 && raft_group_now(g) - in_sync_at <= 2 * RAFT_HEARTBEAT;
     bool follows = s.current || (heard && !s.catching_up && !s.paused && s.commit > 0 && s.keeps_pace);
     return follows && !s.forgot && !s.learner ? NULL : js_group_explain(c, g, "group node unhealthy", text);

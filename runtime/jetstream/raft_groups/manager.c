@@ -169,7 +169,7 @@ static void try_to_come_online(void *ctx)
         log_limited(o->log, LOG_WRN, "Waiting for routing to be established...");
     if (js_identity_may_join(c, connected)) {
         if (c->meta.group != NULL)
-            js_restarts_note_start(c);
+            js_restarts_save_start_time(c);
         atomic_store(&c->online, true);
         net_gather(o->loops, bring_loop_online, NULL, c);
         return;
@@ -263,7 +263,7 @@ bool js_cluster_begin(struct js_cluster *c, unsigned loop)
 {
     const bool ok = js_wire_open(&c->wires[loop], c, loop);
     if (ok && loop != c->api_loop->index && c->options.review != NULL)
-        js_fitness_watch(&c->wires[loop]);
+        js_fitness_watch_for_api_loop_hang(&c->wires[loop]);
     return ok;
 }
 

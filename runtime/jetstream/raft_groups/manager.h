@@ -120,7 +120,7 @@ static inline enum raft_rc js_group_event(struct raft_group *g, struct raft_even
     e.now = raft_group_now(g);
     return raft_node_event(raft_group_node(g), &e, NULL);
 }
-/* [shard] Like js_group_event, for the events of raft_node_notify. */
+/* [shard] Like js_group_event, for the events of raft_node_step_ignoring_result. */
 static inline void js_group_notify(struct raft_group *g, struct raft_event e)
 {
     (void)js_group_event(g, e);
@@ -203,7 +203,9 @@ struct js_meta_upper {
     bool (*begin_again)(void *ctx);
     /* Returns whether the stored streams have been compared with the current assignments. May be NULL. */
     bool (*has_compared)(void *ctx);
-    /* Is called once a second while js_cluster_is_outdated is true. May be NULL, and needs `has_compared`. */
+    /* Is called once a second while js_cluster_is_volume_outdated. May be NULL. If set, `has_compared` must
+     * be too.
+     */
     void (*review_outdated)(void *ctx);
 };
 
@@ -218,15 +220,16 @@ bool js_cluster_is_kept_out(const struct js_cluster *);
 /* [API loop] Returns true if the cluster saw this server on another volume before this start. */
 bool js_cluster_had_other_volume(const struct js_cluster *);
 /* [API loop] Returns true if the cluster has seen a later state of this server's volume (generations.c).
- * js_cluster_accept_generation ends that, and must wait until the affected streams are durably marked. */
-bool js_cluster_is_outdated(const struct js_cluster *);
-void js_cluster_accept_generation(struct js_cluster *);
+ * js_cluster_accept_volume_rollback ends that, and must wait until the affected streams are durably marked.
+ */
+bool js_cluster_is_volume_outdated(const struct js_cluster *);
+void js_cluster_accept_volume_rollback(struct js_cluster *);
 /* [any] Reports that a stream without another copy has stored a message. Returns true if the caller should
- * arrange a call of js_cluster_raise_generation, which otherwise happens within a second. */
+ * arrange a call of js_cluster_raise_volume_generation, which otherwise happens within a second. */
 bool js_cluster_note_unreplicated_write(struct js_cluster *);
 /* [API loop] Raises the volume's generation after a stream without another copy has stored a message, or with
  * `is_lasting` after a stream has come to this volume. */
-void js_cluster_raise_generation(struct js_cluster *, bool is_lasting);
+void js_cluster_raise_volume_generation(struct js_cluster *, bool is_lasting);
 /* [API loop] Returns the name of a server that this one has seen, also before this start, or an empty slice.
  * It is valid until the end of the turn. */
 slice js_cluster_former_name(const struct js_cluster *, raft_id);

@@ -38,7 +38,7 @@ struct js_wire {
     struct raft_group **offline; /* groups that were opened before the server was online */
     size_t offline_count, offline_cap;
     bool open;
-    struct net_timer watch; /* the timer of js_fitness_watch */
+    struct net_timer watch; /* the timer of js_fitness_watch_for_api_loop_hang */
     bool saw_api_hang;
     int64_t read_through;                  /* the arrival time of the last message that was read */
     struct js_group_load *offered;         /* see js_group_load_offer; may be NULL */
@@ -211,9 +211,9 @@ struct js_balance {
 /* Checks this server's fitness, publishes its report, and starts a review of the groups. Call it once a
  * second. */
 void js_fitness_check(struct js_cluster *);
-/* [a shard] Reviews the wire's groups while the API loop, which runs js_fitness_check, waits for a disk that
- * hangs. It arms the wire's `watch` to call it again. */
-void js_fitness_watch(void *wire);
+/* [a shard] Reviews the leadership of the shard's groups while the API loop, which normally does that, is
+ * stuck on the disk. It arms the timer `watch` to call it again. */
+void js_fitness_watch_for_api_loop_hang(void *wire);
 /* Takes another server's report. */
 void js_fitness_receive(struct js_cluster *, slice body);
 /* Makes every loop check whether its groups should give up leadership. */
@@ -296,10 +296,10 @@ struct js_hello {
     bool moved;    /* The sender runs on another volume than the one that this server has recorded. */
     /* The sender has an ID, and has recorded another volume for this server; see rule 12 in cluster_id.c. */
     bool recalls;
-    bool behind;   /* Our last meta entry has a later term than the sender (rule 10 in cluster_id.c). */
+    bool behind;   /* The sender's term is before that of our last meta entry (rule 10 in cluster_id.c). */
     bool branched; /* The sender is a member whose history contradicts ours (rule 13 in cluster_id.c). */
     bool meets; /* The sender counts toward the quorum that this server records at its start (meetings.c). */
-    /* Only if `meets`: the term of the sender's last meta entry, and its lowest clock, in ms like a term. */
+    /* Set only if `meets`: the term of the sender's last meta entry, and its earliest start time in ms. */
     uint64_t last_term, clock;
 };
 struct js_identity {
@@ -331,7 +331,7 @@ bool js_identity_admits(const struct js_cluster *, const struct internal_msg *);
 /* Repeats requests and lets hellos expire. Call it once a second with the meta group's status. */
 void js_identity_tick(struct js_cluster *, const struct raft_status *);
 /* Sends this server's cluster ID and history (cluster_id.c), if the meta group is open. */
-void js_identity_send_hello(struct js_cluster *);
+void js_identity_announce_cluster_id(struct js_cluster *);
 
 /* ---- member_names.c: the names of the other servers; all on the API loop ---- */
 
@@ -372,7 +372,7 @@ bool js_volumes_sender_differs(const struct js_cluster *, raft_id sender, slice 
 bool js_volumes_own_differs(const struct js_cluster *, slice part, size_t own_place);
 
 /* Returns this server's volume, or the recorded one of another member, or 0. */
-raft_id js_volumes_of(const struct js_cluster *, raft_id server);
+raft_id js_volume_of_server(const struct js_cluster *, raft_id server);
 
 /* ---- generations.c: how far each member's volume has got; all on the API loop ---- */
 
@@ -396,9 +396,9 @@ struct js_generations {
 int js_generations_open(struct js_cluster *);
 void js_generations_close(struct js_cluster *);
 /* Writes the members' generations into a hello (cluster_id.c), and returns their size. */
-size_t js_generations_write(const struct js_cluster *, const raft_id *members, size_t count, uint8_t *out);
+size_t js_generations_encode(const struct js_cluster *, const raft_id *members, size_t count, uint8_t *out);
 /* Reads the generations in a member's hello, which may be missing. Returns true if it needs a reply. */
-bool js_generations_read(struct js_cluster *, raft_id sender, slice members, slice part);
+bool js_generations_merge_from_member(struct js_cluster *, raft_id sender, slice members, slice part);
 /* Calls `review_outdated` for an outdated volume, and raises the generation if due. Call it once a second. */
 void js_generations_tick(struct js_cluster *);
 
@@ -419,9 +419,9 @@ int js_list_file_load(const struct js_cluster *, const struct js_list_file *, ui
 enum { JS_RESTART_SIZE = 32, JS_RESTARTS_MAX = UINT8_MAX * JS_RESTART_SIZE };
 
 struct js_restarts {
-    uint64_t started; /* The wall clock at this server's start, in ms like a term. */
+    uint64_t started; /* The wall clock at this server's start, in ms, which is also the unit of terms. */
     uint64_t unled;   /* The lowest value of `started` since this server last had a meta leader, or 0. */
-    /* The last jump of the term in this server's log, as seen while it led term `seen_in`. */
+    /* The last jump between terms in this server's log, as found while it was leader in term `seen_in`. */
     struct js_leap {
         uint64_t before, term, seen_in;
     } leap;
@@ -430,51 +430,51 @@ struct js_restarts {
 };
 /* Reads the file. Returns 0 or -errno. */
 int js_restarts_open(struct js_cluster *);
-/* Records this start until the server has a meta leader. Call it before the groups may vote. */
-void js_restarts_note_start(struct js_cluster *);
+/* Saves this start's time, which is kept until a meta leader is known. Call it before any group votes. */
+void js_restarts_save_start_time(struct js_cluster *);
 /* Empties the list, because the meta log is discarded. */
-void js_restarts_forget(struct js_cluster *);
-/* Makes a leader record the last restart in its log, once that is committed. */
-void js_restarts_record(struct js_cluster *, const struct raft_status *);
+void js_restarts_clear_history(struct js_cluster *);
+/* On the meta leader, records the last cluster restart once the new term has a committed entry. */
+void js_restarts_record_committed_restart(struct js_cluster *, const struct raft_status *);
 /* Writes the list of restarts into a hello, at most 1 + JS_RESTARTS_MAX bytes, and returns its size. */
-size_t js_restarts_write(const struct js_cluster *, uint8_t *out);
+size_t js_restarts_encode_history(const struct js_cluster *, uint8_t *out);
 /* Adopts the list of restarts in the leader's hello, which may be empty. This server must be current. */
 void js_restarts_adopt_from_leader(struct js_cluster *, slice part);
-/* Returns whether a hello's list of restarts shows another history, whose terms could lose against ours. */
-bool js_restarts_show_other_history(const struct js_cluster *, slice part);
-/* Returns the lowest clock of a hello's restarts that began well after the term, or UINT64_MAX. */
-uint64_t js_restarts_lowest_clock_after(slice part, uint64_t term);
+/* Returns whether the restarts in a hello show a diverged history that ours could beat in an election. */
+bool js_restarts_has_member_diverged(const struct js_cluster *, slice part);
+/* Returns the earliest start time among the hello's restarts that lie well after `term`, or UINT64_MAX. */
+uint64_t js_restarts_earliest_start_after_term(slice part, uint64_t term);
 /* Returns the bytes of a hello that follow its list of restarts. */
-slice js_restarts_skip_in_hello(slice part);
+slice js_restarts_skip_encoded_history(slice part);
 /* Returns the term of the last recorded restart, or 0. */
-uint64_t js_restarts_newest(const struct js_cluster *);
+uint64_t js_restarts_newest_term(const struct js_cluster *);
 
 /* ---- meetings.c: the starts of a quorum that have not led to a meta leader; all on the API loop ---- */
 
 enum { JS_MEETINGS_HEAD = 20, JS_MEETING_SIZE = 24, JS_MEETINGS_MAX = RAFT_PEERS_MAX * JS_MEETING_SIZE };
 
 struct js_meetings {
-    uint64_t claim;   /* The lowest clock of the last quorum met after a start, or 0 after a meta leader. */
+    uint64_t claim;   /* The earliest clock in this server's last startup quorum; 0 once a leader is known. */
     bool has_met;     /* This server has recorded a quorum since its start. */
     bool was_claimed; /* `claim` was recorded before this server's start. */
     size_t len;
     uint8_t list[JS_MEETINGS_MAX]; /* The last quorum that each member has recorded after a start. */
 };
 /* Reads the file. Returns 0 or -errno. */
-int js_meetings_open(struct js_cluster *);
+int js_startup_quorums_load(struct js_cluster *);
 /* Clears `claim`. Call it when this server leads the meta group, or has discarded the log. */
-void js_meetings_on_leader(struct js_cluster *);
+void js_startup_quorums_on_meta_leader(struct js_cluster *);
 /* Writes the last part of a hello, which has at most JS_MEETINGS_HEAD + JS_MEETINGS_MAX bytes, and returns
  * its size. */
-size_t js_meetings_write(const struct js_cluster *, uint8_t *out);
-/* Compares a member's recorded quorums with ours, and sets `meets` and `last_term`. Sets `branched` if one
- * side has a leaderless start that the other lacks, and the member's clocks could lose against ours. */
-void js_meetings_compare(const struct js_cluster *, struct js_hello *, slice restarts);
-/* Merges the recorded quorums in a member's hello, which the caller has kept. Returns true if this server has
- * recorded a new one of its own, which the caller must announce. */
-bool js_meetings_read(struct js_cluster *, slice part);
+size_t js_startup_quorums_encode(const struct js_cluster *, uint8_t *out);
+/* Compares a member's startup quorums with ours, and sets `meets` and `last_term`. Sets `branched` if only
+ * one side knows of a start that elected no meta leader, and the member's terms could lose against ours. */
+void js_startup_quorums_compare_with_member(const struct js_cluster *, struct js_hello *, slice restarts);
+/* Merges the startup quorums that a member's hello lists. The caller must have stored that hello. Returns
+ * true if this server has recorded a new quorum of its own, which the caller must announce. */
+bool js_startup_quorums_merge_from_member(struct js_cluster *, slice part);
 /* Adopts the list of restarts in the leader's hello, which may be empty. This server must be current. */
-void js_meetings_adopt_from_leader(struct js_cluster *, slice part);
+void js_startup_quorums_adopt_from_leader(struct js_cluster *, slice part);
 
 /* ---- manager.c ---- */
 

@@ -29,7 +29,7 @@ static void save(const struct js_cluster *c)
     js_list_file_save(c, &file, c->meetings.claim, slice_make(c->meetings.list, c->meetings.len));
 }
 
-int js_meetings_open(struct js_cluster *c)
+int js_startup_quorums_load(struct js_cluster *c)
 {
     struct js_meetings *m = &c->meetings;
     const int error = js_list_file_load(c, &file, &m->claim, m->list, &m->len);
@@ -39,13 +39,13 @@ int js_meetings_open(struct js_cluster *c)
 
 /* ---- the list ---- */
 
-static slice own_meetings(const struct js_cluster *c)
+static slice own_startup_quorum_records(const struct js_cluster *c)
 {
     return slice_make(c->meetings.list, c->meetings.len);
 }
 
 /* Finds the list of meetings in a hello. Returns false if there is none. */
-static bool read_list(slice part, slice *list)
+static bool parse_startup_quorum_records(slice part, slice *list)
 {
     const size_t len = part.len >= PART_LIST ? (size_t)get_u32(part.ptr + PART_COUNT) * JS_MEETING_SIZE : 0;
     const bool valid = part.len >= PART_LIST + len && len <= JS_MEETINGS_MAX;
@@ -54,7 +54,7 @@ static bool read_list(slice part, slice *list)
 }
 
 /* Returns one field of the server's record in the list of meetings, or 0 if the list has none. */
-static uint64_t field_of(slice list, raft_id server, size_t field)
+static uint64_t startup_quorum_field_of_server(slice list, raft_id server, size_t field)
 {
     for (size_t at = 0; at < list.len; at += JS_MEETING_SIZE) {
         if (raft_id_of((const char *)list.ptr + at + SERVER) == server)
@@ -72,7 +72,7 @@ static bool is_among(const struct raft_peers *peers, raft_id server)
     return false;
 }
 
-/* Replaces the member's meeting, and drops those of removed members. */
+/* Stores a member's latest meeting, and drops the meetings of removed members. */
 static void put(struct js_meetings *m, const struct raft_peers *members, const uint8_t *meeting)
 {
     size_t len = 0;
@@ -99,9 +99,9 @@ struct attendance {
     uint64_t reached, clock; /* The highest term of a last entry, and the lowest clock. */
 };
 
-/* Counts this server and the members at the meeting whose last terms have not jumped past `limit`. */
-static struct attendance count_participants_up_to(const struct js_cluster *c, const struct raft_status *s,
-                                                  uint64_t limit)
+/* Counts this server and the members present, unless their last term shows a restart after `limit`. */
+static struct attendance count_starting_members_up_to_term(const struct js_cluster *c,
+                                                           const struct raft_status *s, uint64_t limit)
 {
     const struct js_restarts *r = &c->restarts;
     struct attendance a = {1, s->pterm, r->unled != 0 && r->unled < r->started ? r->unled : r->started};
@@ -116,27 +116,31 @@ static struct attendance count_participants_up_to(const struct js_cluster *c, co
     return a;
 }
 
-/* Records a meeting with a quorum. Returns true if it or `claim` is new. A quorum without a later restart can
- * run without the members that have one, so it replaces a meeting that has needed those. */
-static bool record_quorum_meeting(struct js_cluster *c, const struct raft_status *s)
+/* Records a meeting once a quorum is present. Returns true if the meeting or `claim` is new. If the members
+ * that lack a later restart are a quorum by themselves, their meeting replaces the earlier one. */
+static bool record_startup_quorum(struct js_cluster *c, const struct raft_status *s)
 {
     struct js_meetings *m = &c->meetings;
     if (s->had_leader || s->pindex == 0)
         return false;
-    struct attendance a = count_participants_up_to(c, s, s->pterm);
+    struct attendance a = count_starting_members_up_to_term(c, s, s->pterm);
     const bool claims_again = a.count > 1 && a.count < s->quorum && m->claim == 0;
     if (claims_again)
         m->claim = a.clock;
     if (a.count < s->quorum)
-        a = count_participants_up_to(c, s, UINT64_MAX);
+        a = count_starting_members_up_to_term(c, s, UINT64_MAX);
     if (a.count < s->quorum ||
-        (m->has_met && !is_term_jump_after(field_of(own_meetings(c), c->self, REACHED), a.reached)))
+        (m->has_met &&
+         !is_term_jump_after(startup_quorum_field_of_server(own_startup_quorum_records(c), c->self, REACHED),
+                             a.reached)))
         return claims_again;
     uint8_t meeting[JS_MEETING_SIZE];
     uint32_t random;
     env_random(c->options.env, &random, sizeof random);
     memcpy(meeting + SERVER, &c->self, sizeof c->self);
-    put_u64(meeting + MARK, ((field_of(own_meetings(c), c->self, MARK) >> 32) + 1) << 32 | random);
+    put_u64(meeting + MARK,
+            ((startup_quorum_field_of_server(own_startup_quorum_records(c), c->self, MARK) >> 32) + 1) << 32 |
+                random);
     put_u64(meeting + REACHED, a.reached);
     put(m, &s->peers, meeting);
     m->claim = a.clock;
@@ -145,7 +149,7 @@ static bool record_quorum_meeting(struct js_cluster *c, const struct raft_status
     return true;
 }
 
-void js_meetings_on_leader(struct js_cluster *c)
+void js_startup_quorums_on_meta_leader(struct js_cluster *c)
 {
     if (c->meetings.claim == 0)
         return;
@@ -155,7 +159,7 @@ void js_meetings_on_leader(struct js_cluster *c)
 
 /* ---- hellos ---- */
 
-size_t js_meetings_write(const struct js_cluster *c, uint8_t *out)
+size_t js_startup_quorums_encode(const struct js_cluster *c, uint8_t *out)
 {
     const struct js_meetings *m = &c->meetings;
     put_u64(out + PART_TERM, js_group_state(c->meta.group).pterm);
@@ -165,70 +169,76 @@ size_t js_meetings_write(const struct js_cluster *c, uint8_t *out)
     return PART_LIST + m->len;
 }
 
-/* Returns whether the second list neither has the server's meeting from the first, nor a later one. */
-static bool lacks_meeting(slice list, slice other, raft_id server)
+/* Returns whether `other` has neither the meeting that `list` has for the server, nor a later one. */
+static bool lacks_startup_quorum_of_server(slice list, slice other, raft_id server)
 {
-    const uint64_t mark = field_of(list, server, MARK), known = field_of(other, server, MARK);
+    const uint64_t mark = startup_quorum_field_of_server(list, server, MARK),
+                   known = startup_quorum_field_of_server(other, server, MARK);
     return known != mark && known >> 32 <= mark >> 32;
 }
 
-void js_meetings_compare(const struct js_cluster *c, struct js_hello *h, slice restarts)
+void js_startup_quorums_compare_with_member(const struct js_cluster *c, struct js_hello *h, slice restarts)
 {
     const struct js_meetings *m = &c->meetings;
-    const slice own = own_meetings(c), part = js_restarts_skip_in_hello(restarts);
+    const slice own = own_startup_quorum_records(c), part = js_restarts_skip_encoded_history(restarts);
     slice list;
-    if (!read_list(part, &list))
+    if (!parse_startup_quorum_records(part, &list))
         return;
-    const uint64_t claim = get_u64(part.ptr + PART_CLAIM), restart = js_restarts_newest(c),
-                   reached = field_of(own, c->self, REACHED);
-    const bool claims_conflict = claim != 0 && m->claim != 0 && lacks_meeting(own, list, c->self) &&
-                                 lacks_meeting(list, own, h->server);
+    const uint64_t claim = get_u64(part.ptr + PART_CLAIM), restart = js_restarts_newest_term(c),
+                   reached = startup_quorum_field_of_server(own, c->self, REACHED);
+    const bool claims_conflict = claim != 0 && m->claim != 0 &&
+                                 lacks_startup_quorum_of_server(own, list, c->self) &&
+                                 lacks_startup_quorum_of_server(list, own, h->server);
     h->last_term = get_u64(part.ptr + PART_TERM);
     h->branched |= h->leader == 0 && claim != 0 && !is_term_jump_after(claim, restart) &&
-                   is_term_jump_after(restart, field_of(list, h->server, REACHED)) &&
-                   field_of(list, h->server, MARK) != field_of(own, h->server, MARK);
-    h->branched |= m->was_claimed && lacks_meeting(own, list, c->self) &&
-                   (is_term_jump_after(m->claim, js_restarts_lowest_clock_after(restarts, reached)) ||
+                   is_term_jump_after(restart, startup_quorum_field_of_server(list, h->server, REACHED)) &&
+                   startup_quorum_field_of_server(list, h->server, MARK) !=
+                       startup_quorum_field_of_server(own, h->server, MARK);
+    h->branched |= m->was_claimed && lacks_startup_quorum_of_server(own, list, c->self) &&
+                   (is_term_jump_after(m->claim, js_restarts_earliest_start_after_term(restarts, reached)) ||
                     (claims_conflict && is_term_jump_after(m->claim, claim)));
-    /* A meeting with a server that lacks our `claim` would overwrite the evidence of the rollback. */
+    /* Counting a server that lacks our claimed meeting would overwrite the evidence of the rollback. */
     h->meets = !h->branched && !(claims_conflict && is_term_jump_after(claim, m->claim)) &&
                (m->claim == 0 || !is_term_jump_after(h->last_term, reached) ||
-                field_of(list, c->self, MARK) == field_of(own, c->self, MARK));
+                startup_quorum_field_of_server(list, c->self, MARK) ==
+                    startup_quorum_field_of_server(own, c->self, MARK));
 }
 
-bool js_meetings_read(struct js_cluster *c, slice part)
+bool js_startup_quorums_merge_from_member(struct js_cluster *c, slice part)
 {
     const struct raft_status s = js_group_state(c->meta.group);
     slice list;
     bool changed = false;
-    if (!read_list(part, &list) || slice_eq(list, own_meetings(c)))
+    if (!parse_startup_quorum_records(part, &list) || slice_eq(list, own_startup_quorum_records(c)))
         list = SLICE_EMPTY;
     for (size_t at = 0; at < list.len; at += JS_MEETING_SIZE) {
         const uint8_t *meeting = list.ptr + at;
         const raft_id server = raft_id_of((const char *)meeting + SERVER);
-        if (server == c->self || get_u64(meeting + MARK) <= field_of(own_meetings(c), server, MARK) ||
-            is_term_jump_after(js_restarts_newest(c), get_u64(meeting + REACHED)) ||
+        if (server == c->self ||
+            get_u64(meeting + MARK) <=
+                startup_quorum_field_of_server(own_startup_quorum_records(c), server, MARK) ||
+            is_term_jump_after(js_restarts_newest_term(c), get_u64(meeting + REACHED)) ||
             !is_among(&s.peers, server))
             continue;
         put(&c->meetings, &s.peers, meeting);
         changed = true;
     }
-    const bool has_met = record_quorum_meeting(c, &s);
+    const bool has_met = record_startup_quorum(c, &s);
     if (changed || has_met)
         save(c);
     return has_met;
 }
 
-void js_meetings_adopt_from_leader(struct js_cluster *c, slice part)
+void js_startup_quorums_adopt_from_leader(struct js_cluster *c, slice part)
 {
     struct js_meetings *m = &c->meetings;
     slice list;
-    const bool has_list = read_list(part, &list);
+    const bool has_list = parse_startup_quorum_records(part, &list);
     /* The leader has recorded no restart since its `claim`. */
     if (has_list && get_u64(part.ptr + PART_CLAIM) != 0)
         return;
-    if (!has_list || slice_eq(list, own_meetings(c))) {
-        js_meetings_on_leader(c);
+    if (!has_list || slice_eq(list, own_startup_quorum_records(c))) {
+        js_startup_quorums_on_meta_leader(c);
         return;
     }
     memcpy(m->list, slice_ptr(list), list.len);

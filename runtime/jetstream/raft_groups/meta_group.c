@@ -101,7 +101,7 @@ static void report_leader(struct js_cluster *c)
     }
     log_inf(c->options.log, "Self is new JetStream cluster metadata leader");
     if (c->restarts.unled != 0) /* Sending a hello records this restart, and announces it to the followers. */
-        js_identity_send_hello(c);
+        js_identity_announce_cluster_id(c);
     advise_elected(c);
     js_meta_request_statsz(c);
     check_size(c);
@@ -147,8 +147,8 @@ bool js_meta_discard(struct js_cluster *c, const struct raft_peers *members)
     if (user != NULL && user->begin_again != NULL && !user->begin_again(c->options.meta_ctx))
         return false;
     raft_node_discard(raft_group_node(c->meta.group), members);
-    js_restarts_forget(c);
-    js_meetings_on_leader(c);
+    js_restarts_clear_history(c);
+    js_startup_quorums_on_meta_leader(c);
     return true;
 }
 

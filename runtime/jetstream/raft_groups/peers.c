@@ -144,12 +144,12 @@ static bool same_domain(const struct peer_table *b, slice domain)
     return domain.len == 0 || ours.len == 0 || slice_eq(domain, ours);
 }
 
-static bool lacks_features(const struct js_peer *p)
+static bool is_selectable_go_server(const struct js_peer *p)
 {
     return p->selectable && !p->is_midge;
 }
 
-static void warn_of_peer(const struct peer_table *b, slice name)
+static void warn_that_peer_is_go_server(const struct peer_table *b, slice name)
 {
     log_wrn(b->cluster->options.log,
             "JetStream peer \"%.*s\" is a Go server. Until it is replaced, do not "
@@ -157,7 +157,7 @@ static void warn_of_peer(const struct peer_table *b, slice name)
             LOG_SLICE(name));
 }
 
-/* Only a peer outside the meta group counts, and a group without entries may not know its members yet. */
+/* A meta group member is never of another cluster. A group without entries may not know its members. */
 static bool is_of_other_cluster(const struct js_cluster *c, const struct js_peer *p)
 {
     if (c->meta.group == NULL || slice_eq(p->cluster, c->options.cluster))
@@ -201,8 +201,8 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
     struct known before = *k;
     *k = (struct known){.peer = peer, .told = told, .heard = b->cluster->api_loop->now};
     publish_table(b);
-    if (lacks_features(&peer) && !lacks_features(&before.peer))
-        warn_of_peer(b, peer.name);
+    if (is_selectable_go_server(&peer) && !is_selectable_go_server(&before.peer))
+        warn_that_peer_is_go_server(b, peer.name);
     if (before.told != NULL)
         epoch_retire(&b->cluster->api_loop->reader, &before.told->dead, free_retired_event);
     if (other_traffic)

@@ -36,7 +36,7 @@ int js_restarts_open(struct js_cluster *c)
     return js_list_file_load(c, &file, &r->unled, r->list, &r->len);
 }
 
-void js_restarts_note_start(struct js_cluster *c)
+void js_restarts_save_start_time(struct js_cluster *c)
 {
     struct js_restarts *r = &c->restarts;
     const struct raft_status s = js_group_state(c->meta.group);
@@ -46,7 +46,7 @@ void js_restarts_note_start(struct js_cluster *c)
     save(c);
 }
 
-void js_restarts_forget(struct js_cluster *c)
+void js_restarts_clear_history(struct js_cluster *c)
 {
     if (c->restarts.len == 0)
         return;
@@ -54,7 +54,7 @@ void js_restarts_forget(struct js_cluster *c)
     save(c);
 }
 
-uint64_t js_restarts_newest(const struct js_cluster *c)
+uint64_t js_restarts_newest_term(const struct js_cluster *c)
 {
     const struct js_restarts *r = &c->restarts;
     return r->len > 0 ? get_u64(r->list + r->len - JS_RESTART_SIZE + TERM) : 0;
@@ -92,8 +92,8 @@ static void append_restart(struct js_cluster *c)
     r->len += JS_RESTART_SIZE;
 }
 
-/* A leader compacts its log when it begins to lead, so it finds the term's jump before the commit. */
-void js_restarts_record(struct js_cluster *c, const struct raft_status *s)
+/* A new leader compacts its log, so the jump between terms must be found before the first commit. */
+void js_restarts_record_committed_restart(struct js_cluster *c, const struct raft_status *s)
 {
     struct js_restarts *r = &c->restarts;
     const struct raft *raft = raft_node_raft(raft_group_node(c->meta.group));
@@ -102,8 +102,8 @@ void js_restarts_record(struct js_cluster *c, const struct raft_status *s)
         r->leap = (struct js_leap){before, term, s->term};
     if (!s->leading || raft_term_at(raft, s->commit) != s->term)
         return;
-    js_meetings_on_leader(c);
-    const bool is_new = r->leap.seen_in == s->term && r->leap.term > js_restarts_newest(c);
+    js_startup_quorums_on_meta_leader(c);
+    const bool is_new = r->leap.seen_in == s->term && r->leap.term > js_restarts_newest_term(c);
     const bool shrinks = r->len > RECENT && all_members_have_this_term(raft, s);
     if (!is_new && !shrinks && r->unled == 0)
         return;
@@ -115,7 +115,7 @@ void js_restarts_record(struct js_cluster *c, const struct raft_status *s)
     save(c);
 }
 
-size_t js_restarts_write(const struct js_cluster *c, uint8_t *out)
+size_t js_restarts_encode_history(const struct js_cluster *c, uint8_t *out)
 {
     out[0] = (uint8_t)(c->restarts.len / JS_RESTART_SIZE);
     memcpy(out + 1, c->restarts.list, c->restarts.len);
@@ -123,24 +123,24 @@ size_t js_restarts_write(const struct js_cluster *c, uint8_t *out)
 }
 
 /* Finds the list of restarts in a hello. Returns false if there is none. */
-static bool read_list(slice part, slice *list)
+static bool parse_restart_history(slice part, slice *list)
 {
     const size_t len = part.len > 0 ? (size_t)part.ptr[0] * JS_RESTART_SIZE : 0;
     *list = len < part.len ? slice_make(part.ptr + 1, len) : SLICE_EMPTY;
     return part.len > 0 && list->len == len;
 }
 
-slice js_restarts_skip_in_hello(slice part)
+slice js_restarts_skip_encoded_history(slice part)
 {
     slice list;
-    return read_list(part, &list) ? slice_from(part, 1 + list.len) : SLICE_EMPTY;
+    return parse_restart_history(part, &list) ? slice_from(part, 1 + list.len) : SLICE_EMPTY;
 }
 
 void js_restarts_adopt_from_leader(struct js_cluster *c, slice part)
 {
     struct js_restarts *r = &c->restarts;
     slice list;
-    if (!read_list(part, &list))
+    if (!parse_restart_history(part, &list))
         list = slice_make(r->list, r->len);
     if (r->unled == 0 && slice_eq(list, slice_make(r->list, r->len)))
         return;
@@ -150,11 +150,11 @@ void js_restarts_adopt_from_leader(struct js_cluster *c, slice part)
     save(c);
 }
 
-uint64_t js_restarts_lowest_clock_after(slice part, uint64_t term)
+uint64_t js_restarts_earliest_start_after_term(slice part, uint64_t term)
 {
     slice list;
     uint64_t lowest = UINT64_MAX;
-    (void)read_list(part, &list);
+    (void)parse_restart_history(part, &list);
     for (size_t i = 0; i < list.len; i += JS_RESTART_SIZE) {
         if (get_u64(list.ptr + i + TERM) > term + RAFT_TERM_LEAP && get_u64(list.ptr + i + LOWEST) < lowest)
             lowest = get_u64(list.ptr + i + LOWEST);
@@ -171,12 +171,12 @@ static bool restarts_contradict(const uint8_t *a, const uint8_t *b)
            get_u64(b + TERM) > get_u64(a + BEFORE) + RAFT_TERM_LEAP;
 }
 
-bool js_restarts_show_other_history(const struct js_cluster *c, slice part)
+bool js_restarts_has_member_diverged(const struct js_cluster *c, slice part)
 {
     const struct js_restarts *r = &c->restarts;
     slice list;
     bool outrank = false;
-    (void)read_list(part, &list);
+    (void)parse_restart_history(part, &list);
     for (size_t i = 0; i < list.len && !outrank; i += JS_RESTART_SIZE) {
         const uint8_t *theirs = list.ptr + i;
         for (size_t k = 0; k < r->len && !outrank; k += JS_RESTART_SIZE)

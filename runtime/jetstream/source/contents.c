@@ -10,10 +10,10 @@
 
 #include <midge/headers.h>
 
-/* The number of the origin's reports that must match the mirror after one that did not. Both streams expire
+/* After a report of the origin has differed from the mirror, this many must match. Both streams expire
  * messages by their own timers, and each change of the mirror's subscription can lose a get in flight. */
 #define AGREEMENTS 3
-#define REPORT_AGE (3 * NS_PER_SECOND) /* An older report of an origin that still sends is void. */
+#define REPORT_AGE (3 * NS_PER_SECOND) /* An older report is ignored while the origin is reachable. */
 #define GAPS_MAX   4096                /* The most ranges of removed sequences that one comparison visits. */
 
 struct report {
@@ -56,7 +56,7 @@ static void compare(struct upstream *in, const struct report *origin)
     store_state(store, &st);
     uint64_t first = st.msgs > 0 && origin->first > st.first ? origin->first : 0;
     uint64_t msgs = count_from(store, &st, first);
-    /* The subjects can be compared only if the mirror hides no messages below the origin's first sequence. */
+    /* Subject counts are comparable only if the mirror hides no messages that the origin has removed. */
     bool more_subjects = first == 0 && st.num_subjects > origin->subjects;
     /* A mirror that only keeps more old values of each key may still serve gets for an absent origin. */
     bool keeps_earlier_values = origin->per_subject > 0 && st.num_subjects == origin->subjects &&
@@ -71,10 +71,10 @@ static void compare(struct upstream *in, const struct report *origin)
 
 static uint64_t take_number(slice *text)
 {
-    return (uint64_t)source_number(source_take_word(text));
+    return (uint64_t)source_parse_number(source_take_word(text));
 }
 
-bool contents_on_heartbeat(struct upstream *in, slice hdr, int64_t now)
+bool contents_compare_on_heartbeat(struct upstream *in, slice hdr, int64_t now)
 {
     const struct sourcing *s = in->all;
     slice text;

@@ -58,7 +58,7 @@ static bool find_former(const struct upstream *in, slice key, struct former *f)
     return false;
 }
 
-static bool has_record_of(const struct upstream *in, slice identity)
+static bool has_record_of_former_origin(const struct upstream *in, slice identity)
 {
     struct former f;
     for (struct byte_reader r = records_of(in->all, codec_out_slice(&in->name)); take_former(&r, &f);) {
@@ -75,23 +75,23 @@ static slice make_key(char text[KEY_MAX], slice identity, const char *kind, slic
                                        kind, (int)rest.len, (const char *)slice_ptr(rest)));
 }
 
-/* Returns the key under which to record the copied range, or an empty slice if no record may be made. The
- * timestamp in the first record, and in the first with a marker, excludes messages that have reused its
- * sequences. That in a later record would include lost messages that were never copied. */
-static slice choose_key(const struct upstream *in, slice identity, const struct former *doubt,
-                        char text[KEY_MAX])
+/* Returns the key under which to record the copied range, or an empty slice if no record may be made. Only
+ * the origin's first record, and its first with a rollback marker, have a timestamp that safely excludes
+ * reused sequences. A later record's timestamp would cover lost messages that were never copied. */
+static slice choose_former_origin_key(const struct upstream *in, slice identity, const struct former *doubt,
+                                      char text[KEY_MAX])
 {
     struct former f;
     char mark[RUNS_MARK_LEN + 1];
     slice runs = runs_newest_known(in);
     if (doubt != NULL) {
-        const slice key =
-            make_key(text, identity, " ! ", runs_mark_text((uint32_t)doubt->copied.latest, mark));
+        const slice key = make_key(text, identity, " ! ",
+                                   runs_format_rollback_marker((uint32_t)doubt->copied.latest, mark));
         return doubt->copied.latest == 0 || find_former(in, key, &f) ? SLICE_EMPTY : key;
     }
-    if (has_record_of(in, identity))
+    if (has_record_of_former_origin(in, identity))
         return runs.len > 0 ? make_key(text, identity, " ", runs) : SLICE_EMPTY;
-    return runs_are_several(runs) ? make_key(text, identity, " = ", runs) : identity;
+    return runs_list_has_several_entries(runs) ? make_key(text, identity, " = ", runs) : identity;
 }
 
 /* Returns a new random marker for the origin (stream/runs.h), or 0 for an origin that stores none. */
@@ -116,7 +116,7 @@ void former_record(struct upstream *in, slice identity)
     char text[KEY_MAX], doubt_text[KEY_MAX];
     const slice doubt = make_key(doubt_text, identity, " ?", SLICE_EMPTY);
     const bool had_doubt = find_former(in, doubt, &f);
-    const slice key = choose_key(in, identity, had_doubt ? &f : NULL, text);
+    const slice key = choose_former_origin_key(in, identity, had_doubt ? &f : NULL, text);
     /* After a rollback within one server run, as of a whole machine, both histories list the same runs. */
     const bool doubts =
         slice_eq(identity, codec_out_slice(&in->offered)) && (had_doubt || in->check.runs == RUNS_UNKNOWN);
@@ -143,8 +143,8 @@ bool former_erase(const struct sourcing *s, slice name)
            stream_record(s->options.stream, FACT_FORMER, name, SLICE_EMPTY);
 }
 
-/* Returns the range to improve, or NULL if it does not hold for a backup with these server runs and markers.
- * `rest` is its key after the identity. Lowers *last to the end of the common history. */
+/* Returns the copied range that a record updates, or NULL if the record does not apply to a backup with these
+ * `runs` and `marks`. `rest` is its key after the identity. Lowers *last to the last common sequence. */
 static struct copied_range *copied_range_for_record(struct upstream *in, slice rest, slice runs, slice marks,
                                                     uint64_t *last)
 {
@@ -152,7 +152,7 @@ static struct copied_range *copied_range_for_record(struct upstream *in, slice r
     slice tail = rest;
     const slice kind = source_take_word(&tail);
     if (slice_eq_str(kind, "!"))
-        return runs_has_mark(marks, tail) ? &in->check.restored_runs : NULL;
+        return runs_has_rollback_marker(marks, tail) ? &in->check.restored_runs : NULL;
     const bool is_first = rest.len == 0 || slice_eq_str(kind, "=");
     if (!runs_find_common(is_first ? tail : rest, runs, &common) && !is_first)
         return NULL;

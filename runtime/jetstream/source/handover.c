@@ -109,7 +109,7 @@ void handovers_free(struct sourcing *s)
     free(s->handovers.items);
 }
 
-/* Returns the origin's handover without the predecessors of a finished one. */
+/* Returns the origin's handover, which is created if necessary. A finished one loses its predecessors. */
 static struct handover *open_handover(struct sourcing *s, slice origin)
 {
     struct handover *h = names_get(&s->handovers, origin);
@@ -128,8 +128,8 @@ static struct handover *open_handover(struct sourcing *s, slice origin)
     return h;
 }
 
-/* Takes ownership of the predecessor, and adds it to its origin's handover. Frees it and returns false if
- * that is full. */
+/* Takes ownership of the predecessor and adds it to its origin's handover. If the handover is full, frees the
+ * predecessor and returns false. */
 static bool add_predecessor(struct sourcing *s, struct predecessor *p)
 {
     struct handover *h = open_handover(s, origin_of(&p->name));
@@ -437,9 +437,9 @@ void handover_inherit(struct upstream *in)
     }
 }
 
-/* Returns the sequence through which a successor needs no message. An origin that takes acks has only the
- * messages that are still due, at any sequence. A start that was never reached ends with its source. */
-static uint64_t last_seq_not_needed(const struct predecessor *p)
+/* Returns the last sequence that the source replacing `p` may skip. An origin that takes acks keeps only
+ * undelivered messages, at any sequence. An opt_start_seq that `p` never reached is not inherited. */
+static uint64_t last_seq_successor_may_skip(const struct predecessor *p)
 {
     return p->durable || (p->began_at_start && p->seq == p->start) ? 0 : p->seq;
 }
@@ -449,8 +449,8 @@ uint64_t handover_start(const struct upstream *in, slice *identity)
     const struct handover *h = handover_of(in);
     uint64_t start = 0;
     for (const struct predecessor *p = h != NULL ? h->first : NULL; p != NULL; p = p->next) {
-        if (p->has_position && (start == 0 || last_seq_not_needed(p) < start)) {
-            start = last_seq_not_needed(p) + 1;
+        if (p->has_position && (start == 0 || last_seq_successor_may_skip(p) < start)) {
+            start = last_seq_successor_may_skip(p) + 1;
             *identity = codec_out_slice(&p->identity);
         }
     }

@@ -154,7 +154,7 @@ slice source_take_word(slice *rest)
     return word;
 }
 
-int64_t source_number(slice text)
+int64_t source_parse_number(slice text)
 {
     char digits[24] = "";
     if (text.len < sizeof digits)

@@ -79,7 +79,7 @@ static slice with_final_empty_line(struct sourcing *s, slice hdr, slice data)
         return hdr;
     out->len = 0;
     codec_out_put(out, hdr);
-    codec_out_put(out, record_headers_missing_end(hdr));
+    codec_out_put(out, record_missing_header_terminator(hdr));
     return codec_out_slice(out);
 }
 
@@ -149,7 +149,8 @@ static enum stream_applied store(struct upstream *in, const struct codec_ack_rep
         /* Only a message that was itself copied from another stream can be part of a cycle. */
         const struct stream_message m = {.subject = l->subject, .hdr = hdr, .data = l->data};
         s->path.len = 0;
-        if (is_copy && has_memory(s) && !loop_extend_path(s->options.stream, &m, &s->path, now))
+        if (is_copy && has_memory(s) &&
+            !loop_check_and_extend_path_header(s->options.stream, &m, &s->path, now))
             return STREAM_DUPLICATE;
         hdr = s->path.len > 0 && has_memory(s) ? codec_out_slice(&s->path) : hdr;
         times = upstream_times_with(in, r->timestamp);
@@ -399,7 +400,7 @@ static bool take_heartbeat(struct upstream *in, slice hdr, int64_t now)
     if (codec_headers_get_unchecked(hdr, SLICE_LIT("Nats-Last-Consumer"), &value) && value.len > 0 &&
         !slice_eq(value, slice_make(last, (size_t)n)))
         upstream_renew(in, now); /* A delivery is missing, or the consumer has restarted. */
-    else if (!contents_on_heartbeat(in, hdr, now))
+    else if (!contents_compare_on_heartbeat(in, hdr, now))
         return false;
     else if (codec_headers_get_unchecked(hdr, SLICE_LIT("Nats-Consumer-Stalled"), &value) && value.len > 0)
         on_stalled_heartbeat(in, value);

@@ -99,7 +99,7 @@ static bool record_standing(const struct upstream *in)
     return record(in, FACT_STANDING, slice_make(value, len));
 }
 
-static struct contents recorded_contents(const struct stream *stream)
+static struct contents load_origin_comparison(const struct stream *stream)
 {
     const struct fact *f = facts_get(stream_facts(stream), FACT_STANDING, SLICE_EMPTY);
     struct byte_reader r = byte_reader_of(f != NULL ? f->value : SLICE_EMPTY);
@@ -108,8 +108,8 @@ static struct contents recorded_contents(const struct stream *stream)
                              .holds_removed = (bits & HOLDS_REMOVED) != 0};
 }
 
-/* The origin's server runs are recorded last: an outdated list can only make a source go back too far. */
-static bool record_runs(const struct upstream *in)
+/* The origin's server runs are recorded last: an outdated list only makes a source resume too early. */
+static bool record_origin_server_runs(const struct upstream *in)
 {
     return in->check.step != CHECK_DONE || record(in, FACT_RUNS, codec_out_slice(&in->runs));
 }
@@ -138,11 +138,11 @@ void upstream_record(struct upstream *in)
     else if (in->start == UINT64_MAX)
         in->unrecorded = !record_attachment(in);
     else if (in->state == UPSTREAM_RUNNING || !in->recreated)
-        in->unrecorded = !record_position(in) || !record_attachment(in) || !record_runs(in);
+        in->unrecorded = !record_position(in) || !record_attachment(in) || !record_origin_server_runs(in);
 }
 
-/* A server that records no facts may have run the source, and the copies may be gone. Like that server, the
- * source then resumes at the time of the stream's last message. */
+/* A server that records no positions may have operated this source, and the copied messages may be gone. Like
+ * that server, the source then resumes at the time of the stream's last message. */
 static void take_baseline(struct upstream *in)
 {
     struct stream *stream = in->all->options.stream;
@@ -163,7 +163,7 @@ void upstream_locate(struct upstream *in)
     if (!in->placed) {
         superseded_recover(in, &a);
         in->rival.yields = a.yields;
-        in->contents = recorded_contents(stream);
+        in->contents = load_origin_comparison(stream);
         in->complete = (standing_of(stream) & COMPLETE) != 0;
         in->origin_absent = sourcing_is_cut_off(stream);
     }

@@ -129,7 +129,8 @@ static size_t origin_metadata(const struct upstream *in, struct codec_json_pair 
 }
 
 /* Returns the value of RESTART_KEY, or an empty slice if a durable consumer is to continue where it is. */
-static slice restart_value_of(const struct upstream *in, const struct consumer_config *c, char text[24])
+static slice format_consumer_restart_position(const struct upstream *in, const struct consumer_config *c,
+                                              char text[24])
 {
     bool has_new_start =
         in->recreated || upstream_is_resumed(in) || (in->succeeds && in->start == UINT64_MAX);
@@ -174,11 +175,11 @@ static bool write_request(struct upstream *in, struct codec_out *out, slice *fil
     }
     js_time_identity(stream_created(in->all->options.stream), owner);
     add_metadata(&c, pairs, OWNER_KEY, slice_make(owner, sizeof owner));
-    add_metadata(&c, pairs, RESTART_KEY, restart_value_of(in, &c, restart));
+    add_metadata(&c, pairs, RESTART_KEY, format_consumer_restart_position(in, &c, restart));
     if (in->check.step == CHECK_PROBE && upstream_has_stopped(in))
         add_metadata(&c, pairs, STOPPED_KEY, SLICE_LIT("true"));
     if (in->mark != 0 && in->recreated && in->check.step == CHECK_DONE)
-        add_metadata(&c, pairs, MARK_KEY, runs_mark_text(in->mark, mark));
+        add_metadata(&c, pairs, MARK_KEY, runs_format_rollback_marker(in->mark, mark));
     choose_filters(o, &c, several);
     *filter = c.filter_subject; /* The filter points into the source's configuration. */
     struct codec_json_writer w = codec_json_writer_on(out);
@@ -814,7 +815,7 @@ void upstream_on_reply(struct upstream *in, const struct sourcing_msg *l, int64_
         codec_out_put(&in->offered, identity.len <= IDENTITY_MAX ? identity : SLICE_EMPTY);
         const slice runs = a.midge_runs.len <= RUNS_TEXT_MAX ? a.midge_runs : SLICE_EMPTY;
         verify_ancestry(in, a.midge_restored_from, runs, a.midge_marks);
-        runs_adopt_offered(in, runs);
+        runs_adopt_origin_list(in, runs);
         in->unawaited = upstream_has_other_identity(in) && !in->check.from_backup;
         if (in->check.step == CHECK_PROBE)
             take_probe(in, &a, now);

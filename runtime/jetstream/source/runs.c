@@ -10,38 +10,38 @@
 
 /* Returns true if the list has the server run with this ID. *end is then the sequence after which the next
  * run began, or UINT64_MAX if there is none. */
-static bool find_run(slice list, slice id, uint64_t *end)
+static bool find_server_run(slice list, slice id, uint64_t *end)
 {
     while (list.len > 0) {
         bool found = slice_eq(source_take_word(&list), id);
         (void)source_take_word(&list);
         if (found) {
             (void)source_take_word(&list);
-            *end = list.len > 0 ? (uint64_t)source_number(source_take_word(&list)) : UINT64_MAX;
+            *end = list.len > 0 ? (uint64_t)source_parse_number(source_take_word(&list)) : UINT64_MAX;
             return true;
         }
     }
     return false;
 }
 
-static slice without_first_run(slice list)
+static slice without_first_server_run(slice list)
 {
     (void)source_take_word(&list);
     (void)source_take_word(&list);
     return list;
 }
 
-bool runs_are_several(slice runs)
+bool runs_list_has_several_entries(slice runs)
 {
-    return without_first_run(runs).len > 0;
+    return without_first_server_run(runs).len > 0;
 }
 
-static bool has_last_run_of(slice list, slice other)
+static bool has_last_server_run_of(slice list, slice other)
 {
     uint64_t end;
-    while (without_first_run(other).len > 0)
-        other = without_first_run(other);
-    return find_run(list, source_take_word(&other), &end);
+    while (without_first_server_run(other).len > 0)
+        other = without_first_server_run(other);
+    return find_server_run(list, source_take_word(&other), &end);
 }
 
 /* Returns the newest known server runs that precede the offered ones, which the origin has forgotten. */
@@ -50,10 +50,10 @@ static slice forgotten_runs(slice known, slice offered)
     const slice first = source_take_word(&offered);
     slice rest = known;
     for (slice run = rest; rest.len > 0 && !slice_eq(source_take_word(&run), first); run = rest)
-        rest = without_first_run(rest);
+        rest = without_first_server_run(rest);
     slice before = rest.len > 0 ? slice_first(known, known.len - rest.len) : SLICE_EMPTY;
     while (before.len > FORGOTTEN_MAX)
-        before = without_first_run(before);
+        before = without_first_server_run(before);
     return before;
 }
 
@@ -63,7 +63,7 @@ bool runs_find_common(slice known, slice offered, uint64_t *common)
     for (slice rest = known; rest.len > 0; (void)source_take_word(&rest)) {
         slice id = source_take_word(&rest);
         uint64_t here, there;
-        if (find_run(offered, id, &there) && find_run(known, id, &here)) {
+        if (find_server_run(offered, id, &there) && find_server_run(known, id, &here)) {
             *common = here < there ? here : there;
             found = true;
         }
@@ -82,7 +82,7 @@ slice runs_newest_known(const struct upstream *in)
 {
     slice runs = known_runs(in);
     while (runs.len > RUNS_TEXT_MAX)
-        runs = without_first_run(runs);
+        runs = without_first_server_run(runs);
     return runs;
 }
 
@@ -94,9 +94,8 @@ static void compare(struct upstream *in, slice known, slice offered)
         in->check.runs = in->check.common == UINT64_MAX ? RUNS_UNKNOWN : RUNS_SHARED;
 }
 
-/* A backup of the known origin can be from a history that a rollback has replaced before the source read it.
- */
-static void compare_backup(struct upstream *in, slice known, slice offered)
+/* A backup of the origin may hold messages that the origin lost in a rollback before the source read them. */
+static void compare_backup_server_runs(struct upstream *in, slice known, slice offered)
 {
     struct origin_check *k = &in->check;
     uint64_t common;
@@ -108,7 +107,7 @@ static void compare_backup(struct upstream *in, slice known, slice offered)
     k->descends = false;
 }
 
-void runs_adopt_offered(struct upstream *in, slice offered)
+void runs_adopt_origin_list(struct upstream *in, slice offered)
 {
     const slice known = known_runs(in);
     in->check.runs = RUNS_UNKNOWN;
@@ -116,9 +115,9 @@ void runs_adopt_offered(struct upstream *in, slice offered)
         slice_eq(codec_out_slice(&in->offered), codec_out_slice(&in->identity)))
         compare(in, known, offered);
     else if (in->check.shared > 0)
-        compare_backup(in, known, offered);
-    /* The probe was on the leader. A durable consumer can be on a replica that lacks later server runs. */
-    if (in->check.probed && has_last_run_of(codec_out_slice(&in->runs), offered))
+        compare_backup_server_runs(in, known, offered);
+    /* The leader replied to the probe, but a durable consumer's replica may lack later server runs. */
+    if (in->check.probed && has_last_server_run_of(codec_out_slice(&in->runs), offered))
         return;
     in->runs.len = 0;
     codec_out_put(&in->runs, forgotten_runs(known, offered));

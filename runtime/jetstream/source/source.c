@@ -198,7 +198,7 @@ static bool find_free_slot(struct sourcing *s, size_t *slot)
     return true;
 }
 
-/* Returns NULL if there is no slot, or a transform cannot be made. */
+/* Adds an upstream. Returns NULL if no slot is free, or its subject transform cannot be built. */
 static struct upstream *add(struct sourcing *s, const struct stream_source *c, slice name)
 {
     size_t slot;
@@ -536,7 +536,7 @@ int64_t upstream_silence_limit(const struct upstream *in, int64_t least)
     return 3 * (in->heartbeat < FLOW_HEARTBEAT_MAX ? in->heartbeat : FLOW_HEARTBEAT_MAX);
 }
 
-void sourcing_scope_replies(struct sourcing *s, bool on)
+void sourcing_set_scoped_replies(struct sourcing *s, bool on)
 {
     s->options.scoped_replies = on;
 }
@@ -691,7 +691,7 @@ enum mirror_service sourcing_mirror_service(const struct sourcing *s)
     return stands_in ? MIRROR_SERVES_STALE : MIRROR_SERVES_NONE;
 }
 
-uint64_t sourcing_origin_first(const struct sourcing *s)
+uint64_t sourcing_origin_first_seq(const struct sourcing *s)
 {
     const struct upstream *mirror = find(s, SLICE_EMPTY);
     return mirror != NULL ? mirror->contents.first : 0;

@@ -44,16 +44,16 @@ struct sourcing_options {
     struct stream *stream; /* must be ready; borrowed for the engine's lifetime */
     slice account;         /* the account's name; copied, like the JetStream `domain`, which may be empty */
     slice domain;
-    slice cluster;       /* The name of this server's cluster, or empty; borrowed. */
+    slice cluster;       /* the origin's identity if the stream has not recorded it, or empty */
     slice mirrored;      /* the origin's identity if the history lacks it, or empty */
     bool at_once;        /* the stream is new: skip the jitter that spreads the requests at startup */
-    bool are_added;      /* an update has just given the stream its first sources */
+    bool are_added;      /* An update has just given the stream its first sources. */
     bool scoped_replies; /* reply subjects name the origin and the consumer, so that permissions can too */
     struct sourcing_sink sink;
 };
 
 /* Replaces `scoped_replies` for the next requests, after a reload. */
-void sourcing_scope_replies(struct sourcing *, bool on);
+void sourcing_set_scoped_replies(struct sourcing *, bool on);
 
 /* For a follower, which runs no sourcing: makes the stream track the positions of its configured sources
  * (stream_track_sources). Returns false on allocation failure. */
@@ -96,8 +96,8 @@ bool sourcing_receive(struct sourcing *, const struct sourcing_msg *, int64_t no
 /* Returns true if every upstream is running or has failed to get a consumer. */
 bool sourcing_settled(const struct sourcing *);
 
-/* How a mirror may serve its origin's direct gets. It serves none unless it copies and keeps all the origin's
- * messages, and none if it holds removed ones that it cannot tell from the others. */
+/* Whether a mirror may serve direct gets for its origin. It may only if it copies and keeps all the origin's
+ * messages, and can identify every message that the origin has since removed. */
 enum mirror_service {
     MIRROR_SERVES_NONE,
     MIRROR_SERVES_CURRENT, /* The mirror is attached to a verified origin at another site, and has nearly
@@ -106,7 +106,7 @@ enum mirror_service {
 };
 enum mirror_service sourcing_mirror_service(const struct sourcing *);
 /* Returns the sequence below which a mirror's origin is known to have removed all messages, or 0. */
-uint64_t sourcing_origin_first(const struct sourcing *);
+uint64_t sourcing_origin_first_seq(const struct sourcing *);
 /* Returns true if the stream is a mirror that has stopped, because its origin has another history. It works
  * on every replica. */
 bool sourcing_has_stopped(const struct stream *);

@@ -88,8 +88,8 @@ struct copy_search {
 /* The state of the stream at the time when a source was configured. It decides where that source begins,
  * however late it attaches. */
 struct baseline {
-    /* The timestamp of the stream's last message if another server has run the source without recording its
-     * position, and otherwise 0. */
+    /* If another server has operated the source without recording its position, this is the timestamp of the
+     * stream's last message. Otherwise it is 0. */
     int64_t newest;
     bool trimmed; /* The stream had stored messages, and no longer had sequence 1. */
 };
@@ -178,7 +178,7 @@ struct upstream {
     /* The source's opt_start_seq referred to an origin that has been replaced, and no longer applies. */
     bool start_is_spent;
     bool began_at_start; /* `start` is the sequence before the source's opt_start_seq. */
-    bool is_added;       /* An update has added the source, so no other server has run it. */
+    bool is_added;       /* An update has added the source, so no other server has operated it. */
     bool ignores_probes; /* The origin's last reply came to a request that followed a timed-out probe. */
     const char *full;    /* the limit of this stream that refused the last message, or NULL */
     struct js_failure error;
@@ -234,7 +234,7 @@ void source_api_subject(const struct stream_source *, slice subject, struct code
 /* Takes the text up to the next space from *rest, and that space. */
 slice source_take_word(slice *rest);
 /* Returns the decimal number, or 0. */
-int64_t source_number(slice text);
+int64_t source_parse_number(slice text);
 /* Appends 8 random letters and digits. */
 void source_random(const struct sourcing *, struct codec_out *);
 
@@ -250,7 +250,7 @@ void upstream_on_timeout(struct upstream *, int64_t now);
  * consumer. `config` contains the source. */
 void upstream_remove_consumer(const struct upstream *, const struct stream_config *config);
 /* Appends the subject of the request that deletes the upstream's consumer. Returns false if the user created
- * the consumer or the upstream yields to a rival. */
+ * the consumer, or another site's stream is reading from it (rival.c). */
 bool upstream_delete_subject(const struct upstream *, const struct stream_config *config, bool shares_origin,
                              struct codec_out *);
 /* Sends a delete request on the subject, and does not await its reply. */
@@ -288,7 +288,7 @@ static inline slice superseded_subject(const struct upstream *in)
 {
     return codec_out_slice(&in->superseded);
 }
-/* Notes for deletion the consumer whose name the upstream had with that value of `shares_origin`. */
+/* Schedules the deletion of the consumer that the upstream used while `shares_origin` had this value. */
 void superseded_set(struct upstream *, bool shares_origin);
 /* Notes the recorded consumer if the upstream now uses another name. */
 void superseded_recover(struct upstream *, const struct attachment *);
@@ -305,9 +305,9 @@ void rival_explain(struct upstream *);
 
 /* ---- contents.c ---- */
 
-/* Compares a mirror with the report in a heartbeat, if that has one. Returns false if the heartbeat has to be
- * offered again, because earlier messages are not applied yet. */
-bool contents_on_heartbeat(struct upstream *, slice hdr, int64_t now);
+/* Compares a mirror with the origin's state in a heartbeat, if the heartbeat has that. Returns false if the
+ * caller must pass the heartbeat again, because earlier messages are not applied yet. */
+bool contents_compare_on_heartbeat(struct upstream *, slice hdr, int64_t now);
 /* Returns true unless the origin's reports differ from the mirror, or have ceased. */
 bool contents_match_origin(const struct upstream *);
 
@@ -315,16 +315,16 @@ bool contents_match_origin(const struct upstream *);
 
 /* Adopts the list of server runs that the origin reports now. Compares it with the previous list, and sets
  * `runs` and `common` of the upstream's check. */
-void runs_adopt_offered(struct upstream *, slice offered);
+void runs_adopt_origin_list(struct upstream *, slice offered);
 /* Returns whether the lists share a server run. The histories then agree through sequence *common. */
 bool runs_find_common(slice known, slice offered, uint64_t *common);
 /* Returns the newest server runs that the source has recorded, as many as an origin reports. */
 slice runs_newest_known(const struct upstream *);
-bool runs_are_several(slice runs);
+bool runs_list_has_several_entries(slice runs);
 
 /* ---- handover.c ---- */
 
-/* Finds the predecessors that an earlier leader or process has left. */
+/* Finds the replaced sources whose handover an earlier leader or process has left unfinished. */
 void handovers_recover(struct sourcing *);
 /* Records an upstream of `config` that an update removes. After false, the caller removes its consumer. */
 bool handover_retire(const struct upstream *, const struct stream_config *config);
@@ -338,8 +338,8 @@ void handovers_settle(struct sourcing *, bool leaving, int64_t now);
  * handovers_on_reply handles them. */
 #define DELETE_TAGS UINT32_C(0xffff0000)
 void handovers_on_reply(struct sourcing *, const struct sourcing_msg *);
-/* Takes over the start position of a replaced source that never attached, whose backlog is still due. An
- * opt_start_seq that no longer applied to it does not apply again. */
+/* Takes over the start position of a replaced source that never attached, whose backlog is still due. If that
+ * source's opt_start_seq had ceased to apply, it does not apply to this upstream either. */
 void handover_inherit(struct upstream *);
 /* Reads the old positions again, because the stream has lost messages. */
 void handovers_locate(struct sourcing *);
@@ -403,7 +403,7 @@ bool upstream_takes_any_origin(const struct upstream *);
  * messages. `ancestors` has the words IDENTITY LAST_SEQUENCE for each backup that the origin was restored
  * from. */
 void verify_ancestry(struct upstream *, slice ancestors, slice runs, slice marks);
-/* The LAST_SEQUENCE of a restored mirror, which gets the messages after its backup again. */
+/* The LAST_SEQUENCE of a restored mirror, which copies the messages that its backup lacks again. */
 #define ANCESTOR_OF_MIRROR ((uint64_t)INT64_MAX)
 bool upstream_has_other_identity(const struct upstream *);
 bool upstream_has_stopped(const struct upstream *);
@@ -415,8 +415,8 @@ void upstream_diverged(struct upstream *, const char *why, int64_t now);
 
 /* ---- former.c ---- */
 
-/* Records how far a source has copied the origin `identity`, before it leaves that origin or goes back. Sets
- * `mark` if the origin is to store a marker of its rollback. */
+/* Records how far a source has copied the origin `identity`, before the source changes origins or rewinds.
+ * Sets the upstream's `mark` if the origin is to store a marker of its rollback. */
 void former_record(struct upstream *, slice identity);
 /* Erases the source's records of former origins. The result is that of stream_record. */
 bool former_erase(const struct sourcing *, slice name);

@@ -159,7 +159,7 @@ static void note_if_sought_message(struct sourcing *s, const struct store_msg *m
     struct upstream *in = names_get(&s->by_name, codec_out_slice(&s->text));
     if (!is_sought(in) || h.seq != in->seq)
         return;
-    int64_t recorded = source_number(msg_header(m->hdr, SLICE_LIT(SOURCE_TIME_HEADER)));
+    int64_t recorded = source_parse_number(msg_header(m->hdr, SLICE_LIT(SOURCE_TIME_HEADER)));
     in->last = (struct last_copied){.seq = in->seq,
                                     .ts = STORE_TIME_NONE,
                                     .latest = recorded > m->ts ? recorded : m->ts,
@@ -293,11 +293,11 @@ void verify_ancestry(struct upstream *in, slice ancestors, slice runs, slice mar
     while (ancestors.len > 0) {
         slice identity = source_take_word(&ancestors), last = source_take_word(&ancestors);
         in->check.descends |=
-            slice_eq(identity, known_identity(in)) && source_number(last) >= (int64_t)in->seq;
-        if (slice_eq(identity, known_identity(in)) && source_number(last) > 0)
-            in->check.shared = (uint64_t)source_number(last);
-        if (source_number(last) > 0)
-            former_note_backup(in, identity, (uint64_t)source_number(last), runs, marks);
+            slice_eq(identity, known_identity(in)) && source_parse_number(last) >= (int64_t)in->seq;
+        if (slice_eq(identity, known_identity(in)) && source_parse_number(last) > 0)
+            in->check.shared = (uint64_t)source_parse_number(last);
+        if (source_parse_number(last) > 0)
+            former_note_backup(in, identity, (uint64_t)source_parse_number(last), runs, marks);
     }
 }
 
@@ -321,7 +321,7 @@ static void stop_mirror(struct upstream *in, const char *why, int64_t now)
     in->identity.len = known_identity(in).len;
     codec_out_put(&in->identity, STOPPED);
     in->unrecorded = true;
-    if (news) /* The next probe tells the origin, which may keep messages for this mirror. */
+    if (news) /* The next probe reports the stop, so the origin need not keep messages. */
         in->fails = 0;
     upstream_retry(in, true, now);
 }

@@ -78,7 +78,7 @@ static uint64_t count_in_flight(const struct inflight *f, slice subject)
 
 /* Returns whether a message that finds no room should wait, because the messages in flight may replace stored
  * ones and so leave room. A fast batch has counted its message, and so cannot wait. */
-static bool awaits_replacements(const struct incoming *d)
+static bool should_wait_for_in_flight_to_free_room(const struct incoming *d)
 {
     char text[FAST_REPLY_MAX];
     struct fast_position place;
@@ -110,11 +110,11 @@ static enum verdict admit_limits(struct incoming *d)
         rc = STORE_MAX_BYTES;
     if (c->max_msgs > 0 && msgs > (uint64_t)c->max_msgs && !replacement_adds_no_message(d))
         rc = STORE_MAX_MSGS;
-    if (rc != STORE_OK && awaits_replacements(d))
+    if (rc != STORE_OK && should_wait_for_in_flight_to_free_room(d))
         return VERDICT_LATER;
     if (rc == STORE_OK && (c->discard_new_per_subject || copy.never_evicts) && c->max_msgs_per_subject > 0 &&
         header_value(&d->headers, HEADER_ROLLUP).len == 0) {
-        /* The count can be known although the read of the subject's first or last message has failed. */
+        /* store_subject_state may set the count even if it fails to read the first or last message. */
         const enum store_rc read = store_subject_state(d->s->store, d->subject, &on);
         if (read != STORE_OK && read != STORE_NOT_FOUND && on.msgs == 0)
             return read == STORE_AGAIN ? VERDICT_LATER
@@ -132,7 +132,7 @@ static enum verdict admit_limits(struct incoming *d)
 }
 
 /* A trace-only message does not reach the append, which would check the account's and the stream's limits. */
-static enum verdict admit_traced_limits(struct incoming *d)
+static enum verdict check_limits_for_trace_only_message(struct incoming *d)
 {
     if (!d->entry->trace_only || policy_skips(d))
         return VERDICT_PASS;
@@ -171,7 +171,7 @@ enum {
 
 /* The rules that admit a message, for the direct and the staged path. The first refusal is the reply, so a
  * rule has two rows where the Go server's order differs between the paths. tests/programs/test_recipes.py
- * checks that any other row for only one path says why. */
+ * requires a comment on other one-path rows. */
 static const struct rule {
     enum verdict (*check)(struct incoming *);
     int when;
@@ -205,9 +205,9 @@ static const struct rule {
     {admit_limits, STAGED},            /* direct: the store checks them */
     {admit_last_id, STAGED | HEADERS}, /* direct: rule_expected_last_id */
     {rule_counter, DIRECT},
-    {rule_size, DIRECT},           /* again, for a counter's new body */
-    {rule_server_room, DIRECT},    /* staged: admit_quota */
-    {admit_traced_limits, DIRECT}, /* the staged path uses admit_limits */
+    {rule_size, DIRECT},                           /* again, for a counter's new body */
+    {rule_server_room, DIRECT},                    /* staged: admit_quota */
+    {check_limits_for_trace_only_message, DIRECT}, /* the staged path uses admit_limits */
 };
 
 static const struct inflight no_batch;
@@ -283,7 +283,7 @@ enum verdict admit_quota(struct incoming *d, uint64_t bytes)
         return v;
     enum js_error error = quota_reserve(d, needed);
     if (error != JS_OK && d->entry != NULL && !header_found(&d->headers, HEADER_BATCH_ID) &&
-        awaits_replacements(d))
+        should_wait_for_in_flight_to_free_room(d))
         return VERDICT_LATER;
     if (error != JS_OK)
         return refuse(d, error);

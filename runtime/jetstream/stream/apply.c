@@ -29,7 +29,7 @@ enum store_rc stream_last_of(struct stream *s, slice subject, uint64_t *last)
 {
     struct store_subject_state st = {0};
     if (s->tier != NULL)
-        return tiering_last_of(s, subject, false, last);
+        return tiering_last_seq_of_subject(s, subject, false, last);
     if (codec_subject_has_wildcard(subject))
         return store_match_ends(s->store, subject, NULL, last);
     enum store_rc rc = store_subject_state(s->store, subject, &st);
@@ -74,7 +74,7 @@ void reply_puback(const struct incoming *d, uint64_t seq, bool duplicate)
         dead_copy_needs_sync(d->hdr))
         reply_when_synced(s, d->entry->message.reply, codec_out_slice(out));
     else
-        reply_stored(s, d->entry->message.reply, codec_out_slice(out), seq);
+        send_puback_when_durable(s, d->entry->message.reply, codec_out_slice(out), seq);
 }
 
 /* ---- storing ---- */
@@ -231,7 +231,7 @@ static enum stream_applied refused_by_rule(struct stream *s, const struct incomi
 }
 
 /* Returns true if the store must refuse the message at a limit with discard new. */
-static bool store_checks_limits(const struct incoming *d)
+static bool must_store_enforce_discard_new(const struct incoming *d)
 {
     if (d->admitted)
         return d->entry->mirrored && !d->entry->copied && !is_replicated(d->s);
@@ -252,7 +252,7 @@ static enum stream_applied append_incoming(struct stream *s, struct incoming *d,
                              .subject = d->subject,
                              .hdr = d->hdr,
                              .data = d->data,
-                             .refuse_over_limit = store_checks_limits(d),
+                             .refuse_over_limit = must_store_enforce_discard_new(d),
                              .more = d->entry->more || d->entry->batch.len > 0 || defers_limits,
                              .rollup = header_found(&d->headers, HEADER_ROLLUP)};
     slice copy_to;

@@ -45,7 +45,7 @@ static void await_absent_consumers(struct stream *s, struct byte_buf due)
     a->names = absent;
 }
 
-static void release_if_complete(struct stream *s, bool was_awaiting)
+static void sweep_if_no_consumer_is_awaited(struct stream *s, bool was_awaiting)
 {
     if (was_awaiting && !source_consumers_are_awaited(s) && s->config.retention != RETENTION_LIMITS)
         retention_sweep(s, 1);
@@ -63,7 +63,7 @@ static void list_direct_consumers(const struct consumer_registry *m, struct byte
     }
 }
 
-void awaited_copies_check(struct stream *s)
+void awaited_copies_refresh_consumer_list(struct stream *s)
 {
     struct awaited_copies *a = &s->awaited_copies;
     struct byte_buf due = {0};
@@ -73,14 +73,14 @@ void awaited_copies_check(struct stream *s)
         list_direct_consumers(&s->consumer_registry, &due);
     }
     await_absent_consumers(s, due);
-    release_if_complete(s, was_awaiting);
+    sweep_if_no_consumer_is_awaited(s, was_awaiting);
 }
 
 void stream_await_source_consumers(struct stream *s, stream_copies_fn *list, void *ctx)
 {
     s->awaited_copies.list = list;
     s->awaited_copies.ctx = ctx;
-    awaited_copies_check(s);
+    awaited_copies_refresh_consumer_list(s);
 }
 
 void awaited_copies_turn(struct stream *s, int64_t now)
@@ -88,10 +88,10 @@ void awaited_copies_turn(struct stream *s, int64_t now)
     if (!source_consumers_are_awaited(s) || now < s->awaited_copies.check_at)
         return;
     s->awaited_copies.check_at = now + NS_PER_SECOND;
-    awaited_copies_check(s);
+    awaited_copies_refresh_consumer_list(s);
 }
 
-void awaited_copies_note(struct stream *s, const struct consumer_config *c)
+void awaited_copies_on_consumer_joined(struct stream *s, const struct consumer_config *c)
 {
     struct awaited_copies *a = &s->awaited_copies;
     bool was_awaiting = source_consumers_are_awaited(s);
@@ -109,7 +109,7 @@ void awaited_copies_note(struct stream *s, const struct consumer_config *c)
     struct byte_buf due = a->names;
     a->names = (struct byte_buf){0};
     await_absent_consumers(s, due);
-    release_if_complete(s, was_awaiting);
+    sweep_if_no_consumer_is_awaited(s, was_awaiting);
 }
 
 void awaited_copies_free(struct awaited_copies *a)

@@ -1,8 +1,8 @@
 /* awaited_copies.h: makes an interest stream or work queue keep its messages for the mirrors and sources that
  * name it, and have no durable consumer yet.
  *
- * That is so after the stream was created again or has got its retention. The configurations of the account
- * show which consumers are due, so nothing is stored. A mirror that has stopped says so in its probe.
+ * This happens after the stream is recreated or its retention changes. The configurations of the account show
+ * which consumers are due, so nothing is stored. A mirror that has stopped says so in its probe.
  *
  * Owner thread: the stream's. After an allocation failure the stream keeps its messages, and asks again. */
 #ifndef JETSTREAM_STREAM_AWAITED_COPIES_H
@@ -31,10 +31,11 @@ bool source_consumers_are_absent(const struct stream *);
 /* Returns true if this replica leads, and must keep its messages for such an absent consumer. */
 bool source_consumers_are_awaited(const struct stream *);
 /* Lists again which consumers of mirrors and sources are expected. */
-void awaited_copies_check(struct stream *);
-/* Repeats awaited_copies_check each second, because a mirror or source may go. Call it in each turn. */
+void awaited_copies_refresh_consumer_list(struct stream *);
+/* Repeats awaited_copies_refresh_consumer_list each second, because a mirror or source may go. Call it in
+ * each turn. */
 void awaited_copies_turn(struct stream *, int64_t now);
-void awaited_copies_note(struct stream *, const struct consumer_config *);
+void awaited_copies_on_consumer_joined(struct stream *, const struct consumer_config *);
 void awaited_copies_free(struct awaited_copies *);
 
 #endif

@@ -191,7 +191,7 @@ struct stream_consumer *stream_consumer_join(struct stream *s, const struct cons
     m->count++;
     count_consumer(m, config, true);
     absent_note_consumer(s, config, false);
-    awaited_copies_note(s, config);
+    awaited_copies_on_consumer_joined(s, config);
     list_dead_letters(m, who, true);
     s->view.report_removals = report_removals;
     note_invisible_messages(s, who);
@@ -234,8 +234,8 @@ void stream_consumer_leave(struct stream *s, struct stream_consumer *who, bool d
     size_t at = 0;
     while (m->list[at] != who)
         at++;
-    /* A last-per-subject consumer starts with a list of sequences, and can hold messages below its floor
-     * (position_counts). So can that of a mirror or source. */
+    /* A last-per-subject consumer, or that of a mirror or source, can still need messages below its ack floor
+     * (position_counts). */
     uint64_t floor = who->config->deliver_policy == DELIVER_LAST_PER_SUBJECT || who->config->sourcing
                          ? 0
                          : who->ops->floor(who->consumer);
@@ -455,7 +455,7 @@ void registry_report_purge(struct stream *s, struct purge_report report, int64_t
     const struct consumer_registry *m = &s->consumer_registry;
     if (m->holder != NULL) {
         m->holder->removed(m->holder, 0, SLICE_EMPTY);
-        m->holder->removal_mark = UINT64_MAX; /* A purge that has not failed sets the mark itself. */
+        m->holder->removal_mark = UINT64_MAX; /* A successful purge replaces this value afterwards. */
     }
     if (m->gone.len > 0 || m->many_gone)
         report.list = NULL;
@@ -484,7 +484,7 @@ void registry_retention_changed(struct stream *s)
         m->list[i]->ops->wake(m->list[i]->consumer);
         absent_note_consumer(s, m->list[i]->config, false);
     }
-    awaited_copies_check(s);
+    awaited_copies_refresh_consumer_list(s);
     if (s->config.retention == RETENTION_INTEREST)
         retention_sweep(s, 1);
 }
@@ -513,7 +513,7 @@ void registry_notify(struct stream *s, int64_t now)
     stream_report_removals(s, now);
     awaited_copies_turn(s, now);
     /* Consumers deliver nothing during the recovery. stream_open has already enforced the limits. */
-    s->view.visible = s->ready && !jobs_hide_messages(s, now) ? stream_visible(s) : 0;
+    s->view.visible = s->ready && !jobs_must_hide_from_consumers(s, now) ? stream_visible(s) : 0;
     if (s->tier != NULL && is_replicated(s))
         registry_assume_stored(&s->consumer_registry, s->view.visible);
     if (s->consumer_registry.with_matches != NULL)

@@ -27,8 +27,8 @@ struct stream_consumer {
     uint64_t quiet_from;
     struct stream_consumer *next_new; /* the next consumer that has new matches */
     struct stream_consumer *next_with_dead_letters;
-    bool spares_jobs; /* The consumer has dead letters, and max_age waits for them (jobs.h). */
-    bool stops_keys;  /* The consumer has dead letters and midge.stop_key. */
+    bool spares_jobs; /* The consumer has a dead-letter subject, and max_age waits for it (jobs.h). */
+    bool stops_keys;  /* The consumer has a dead-letter subject and midge.stop_key. */
 };
 
 static inline bool consumer_is_copier(const struct consumer_config *c)

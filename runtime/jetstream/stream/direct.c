@@ -144,7 +144,7 @@ static bool send_message(struct stream *s, struct direct_get *g, const struct st
     struct codec_out *out = &s->copy_hdr;
     struct store_msg emptied;
     const bool is_denied =
-        g->denials != NULL && permissions_hides_stored(g->denials, m->subject, SLICE_EMPTY);
+        g->denials != NULL && permissions_deny_stored_subject(g->denials, m->subject, SLICE_EMPTY);
     if (is_denied) {
         emptied = (struct store_msg){.subject = m->subject, .seq = m->seq, .ts = m->ts};
         m = &emptied;
@@ -281,7 +281,7 @@ static enum store_rc seek(struct stream *s, struct direct_get *g)
     return rc;
 }
 
-static bool searches_forward(const struct get_request *r)
+static bool is_forward_search(const struct get_request *r)
 {
     return r->has_start_time || r->next_by_subj.len > 0 || r->batch > 0;
 }
@@ -363,7 +363,7 @@ static enum store_rc advance(struct stream *s, struct direct_get *g, size_t budg
         switch (g->step) {
         case STEP_SEEK:
             rc = g->request.has_start_time ? seek(s, g) : STORE_OK;
-            if (g->seq < g->first && searches_forward(&g->request))
+            if (g->seq < g->first && is_forward_search(&g->request))
                 g->seq = g->first;
             break;
         case STEP_COUNT:
@@ -489,7 +489,7 @@ void stream_direct_get_from(struct stream *s, const struct stream_message *m, co
         g->request.last_by_subj = slice_make(g->reply + g->reply_len, subject->len);
     }
     if (m->hdr.len > 0)
-        g->denials = denials_read(m->hdr);
+        g->denials = denials_parse_from_headers(m->hdr);
     g->seq = g->request.seq;
     stream_start_task(s, &g->task, now);
 }

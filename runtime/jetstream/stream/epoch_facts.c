@@ -26,13 +26,13 @@ void stream_epochs_begin(struct stream *s, uint64_t term, uint64_t index)
             (void)stream_record(s, FACT_EPOCH, slice_make(&slot, 1), SLICE_EMPTY);
         oldest = all->slots[slot].term < all->slots[oldest].term ? slot : oldest;
     }
-    if (all->group == 0 || (term <= all->newest + RAFT_TERM_LEAP && !runs_need_epoch(s)))
+    if (all->group == 0 || (term <= all->newest + RAFT_TERM_LEAP && !runs_must_start_new_raft_epoch(s)))
         return;
-    runs_keep_epochs(s);
+    runs_save_raft_epochs_in_record(s);
     size_t n = put_uv(value, (uint64_t)all->group);
     n += put_uv(value + n, term);
     n += put_uv(value + n, index);
-    /* Under a wrong clock, two histories can reach the same term. A random number tells their runs apart. */
+    /* With a wrong clock, two histories can reach the same term. A random number tells them apart. */
     n += put_uv(value + n, (uint32_t)hash_fold(s->facts.index.seed, FACT_EPOCH));
     n += put_uv(value + n, all->opened_term > 0 && all->newest > all->opened_term + RAFT_TERM_LEAP);
     (void)stream_record(s, FACT_EPOCH, slice_make(&oldest, 1), slice_make(value, n));

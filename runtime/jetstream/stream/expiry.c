@@ -36,7 +36,7 @@ void on_expired(void *ctx, const struct store_msg *m, enum store_expire_why, boo
     buf_slice(&s->expired, m->subject);
 }
 
-static void warn_of_omitted_marker(struct stream *s, slice subject, int64_t now)
+static void warn_of_omitted_delete_marker(struct stream *s, slice subject, int64_t now)
 {
     if (now < s->warn_full_at)
         return;
@@ -69,7 +69,7 @@ static bool store_marker(struct stream *s, slice subject, int64_t now)
                              .message = {.subject = subject, .hdr = codec_out_slice(&out)}};
     bool refused = stream_ingest(s, &e, now) == STREAM_REFUSED;
     if (refused && !s->config.sealed && s->leads)
-        warn_of_omitted_marker(s, subject, now);
+        warn_of_omitted_delete_marker(s, subject, now);
     return !refused;
 }
 
@@ -121,7 +121,7 @@ static void handle_expired(struct stream *s, enum survivors survivors, int64_t n
     }
 }
 
-void expiry_remove_queued_with_older(struct stream *s, int64_t now)
+void expiry_remove_queued_keeping_older(struct stream *s, int64_t now)
 {
     handle_expired(s, SURVIVORS_ANY, now);
 }
@@ -140,7 +140,7 @@ bool expire(struct stream *s, size_t budget, int64_t now)
         s->expire_at = wall + NS_PER_SECOND;
         return false;
     }
-    jobs_begin_scan(s, now);
+    jobs_begin_overdue_scan(s, now);
     if (!policy_expires_by_clock(s))
         return false;
     if (s->expired.len > 0)
@@ -157,10 +157,10 @@ bool expire(struct stream *s, size_t budget, int64_t now)
 #define FUTURE_MARGIN (10 * NS_PER_SECOND) /* The clocks of a cluster may differ by that much. */
 #define FUTURE_STEP   2048                 /* The most messages that one call removes. */
 
-/* Finds a message whose timestamp is not after `future`, but that follows the stream's first messages, whose
- * timestamps are. Returns false if there is none, or the store has to read first. */
-static bool find_message_after_future_stamps(struct stream *s, const struct store_state *st, int64_t future,
-                                             struct store_msg *found)
+/* If the stream begins with messages dated after `future`, finds a later message that is not. Returns false
+ * if there is none, or the store must first read from disk. */
+static bool find_message_after_future_timestamps(struct stream *s, const struct store_state *st,
+                                                 int64_t future, struct store_msg *found)
 {
     struct store_msg m;
     *found = (struct store_msg){0};
@@ -181,7 +181,7 @@ static bool find_message_after_future_stamps(struct stream *s, const struct stor
 
 /* A message is at least as old as every later one, whatever its timestamp says. So those with timestamps in
  * the future expire with the next message whose timestamp is not in the future. */
-int64_t expire_future_stamps(struct stream *s, int64_t now)
+int64_t expire_future_dated_messages(struct stream *s, int64_t now)
 {
     const struct store_limits *l = &s->policy.current.limits;
     const int64_t wall = stream_wall(s, now), future = wall + FUTURE_MARGIN;
@@ -195,7 +195,7 @@ int64_t expire_future_stamps(struct stream *s, int64_t now)
     if (now < s->future_at)
         return s->future_at;
     s->future_at = now + NS_PER_SECOND;
-    if (!stream_may_expire(s) || !find_message_after_future_stamps(s, &st, future, &witness) ||
+    if (!stream_may_expire(s) || !find_message_after_future_timestamps(s, &st, future, &witness) ||
         witness.ts > wall - l->max_age_ns)
         return s->future_at;
     const uint64_t spared = jobs_first_kept_from_expiry(s);

@@ -26,7 +26,7 @@ struct fast_batch {
     uint64_t stored; /* The stream sequence of the batch's last stored message, or 0. */
     uint64_t coming; /* messages that were proposed and are not applied yet */
     uint64_t mark;   /* the reply_mark of its latest message */
-    /* The stream's last sequence after the batch's latest message. Its ack holds if a rollback keeps that. */
+    /* The stream's last sequence after the batch's latest message. A rollback below it fails the batch. */
     uint64_t through;
     /* STORE_OK, or the error of a failed write that has rolled back some of the batch's messages. */
     enum store_rc failed;
@@ -129,7 +129,7 @@ static void send_ack(struct stream *s, slice reply, const struct fast_batch *b)
     int n =
         snprintf(text, sizeof(text), "{\"type\":\"ack\",\"seq\":%" PRIu64 ",\"msgs\":%u}", b->acked, b->flow);
     if (reply.len > 0 && s->leads)
-        reply_stored(s, reply, slice_make(text, (size_t)n), b->through);
+        send_puback_when_durable(s, reply, slice_make(text, (size_t)n), b->through);
 }
 
 static void send_gap(const struct incoming *d, uint64_t expected, uint64_t seq)
@@ -170,7 +170,7 @@ static void send_batch_end(const struct incoming *d, const struct fast_batch *b,
     codec_out_put(out,
                   slice_make(text, (size_t)snprintf(text, sizeof(text), ",\"count\":%" PRIu64 "}", count)));
     if (codec_out_ok(out) && d->entry->message.reply.len > 0 && d->s->leads)
-        reply_stored(d->s, d->entry->message.reply, codec_out_slice(out), b->through);
+        send_puback_when_durable(d->s, d->entry->message.reply, codec_out_slice(out), b->through);
 }
 
 /* Sends an ack if one is due, with the ack interval adapted to the number of open batches. Returns true if it

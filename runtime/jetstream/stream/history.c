@@ -116,7 +116,7 @@ bool history_begin(struct incoming *d)
         d->seq = stream_last(s) + 1;
     return (id.len == 0 || d->replayed || !keeps_id(s, d->hdr) || history_log_id(d, id)) &&
            (is_replicated(s) || note_write(d)) && positions_note(d) && schedules_note(d) &&
-           redriven_copy_note(d) && runs_record_present(d);
+           redriven_copy_record_fact(d) && runs_record_current_server_run(d);
 }
 
 void history_abort(const struct incoming *d)
@@ -190,7 +190,7 @@ static bool is_obsolete(void *stream, const struct fact *f)
 #define DIGEST_PREFIX SLICE_LIT("erased:")
 enum { DIGEST_TEXT = sizeof "erased:" + 2 * sizeof(uint64_t) };
 
-/* The digest has no key, because each replica computes it and snapshots pass it on. */
+/* The hash is unkeyed, because every replica must compute the same digest, and snapshots contain it. */
 static slice digest_of_id(slice id, char text[DIGEST_TEXT])
 {
     snprintf(text, DIGEST_TEXT, "erased:%016" PRIx64, hash64(&(struct hash_key){{0}}, slice_ptr(id), id.len));
@@ -202,13 +202,13 @@ static bool is_digest(slice id)
     return id.len == DIGEST_TEXT - 1 && slice_starts(id, DIGEST_PREFIX);
 }
 
-bool history_is_last_id(slice last, slice id)
+bool history_matches_last_msg_id(slice last, slice id)
 {
     char text[DIGEST_TEXT];
     return slice_eq(last, id) || (is_digest(last) && slice_eq(last, digest_of_id(id, text)));
 }
 
-static void await_durable_erase(struct stream *s)
+static void set_erase_mark_to_last_write(struct stream *s)
 {
     struct store_progress p;
     store_progress(s->store, &p);
@@ -216,7 +216,7 @@ static void await_durable_erase(struct stream *s)
 }
 
 /* A mirror's last sequence may be a gap, but no publisher expects a mirror's last message ID. */
-void history_erase(struct stream *s, uint64_t seq)
+void history_forget_erased_message(struct stream *s, uint64_t seq)
 {
     char text[DIGEST_TEXT];
     struct history_state *h = &s->history;
@@ -233,10 +233,10 @@ void history_erase(struct stream *s, uint64_t seq)
     }
     h->erased_first = h->erased_first != 0 && h->erased_first < seq ? h->erased_first : seq;
     h->erased_last = h->erased_last > seq ? h->erased_last : seq;
-    await_durable_erase(s);
+    set_erase_mark_to_last_write(s);
 }
 
-/* The removals of a rollup are durable by now, so no recovery needs its subject. */
+/* The removals of a rollup are durable by now, so recovery no longer needs the rollup's subject. */
 static bool is_obsolete_after_erase(void *stream, const struct fact *f)
 {
     const struct stream *s = stream;
@@ -245,11 +245,11 @@ static bool is_obsolete_after_erase(void *stream, const struct fact *f)
             f->as_of <= s->history.erased_last && (s->tier == NULL || tiering_has_saved_rollup(s, f->as_of)));
 }
 
-/* Writes the history anew without the facts of erased messages, once their removal cannot be undone. */
-static void finish_erases(struct stream *s)
+/* Rewrites the history without the facts of erased messages, once their removal is durable. */
+static void purge_erased_messages_from_history(struct stream *s)
 {
     if (stream_is_removing(s))
-        await_durable_erase(s);
+        set_erase_mark_to_last_write(s);
     if (stream_is_removing(s) || !stream_is_durable(s, s->history.erased_mark))
         return;
     facts_prune(&s->facts, is_obsolete_after_erase, s);
@@ -271,7 +271,7 @@ void history_turn(struct stream *s)
         s->history.pruned_to = s->facts.index.count;
     }
     if (s->history.erased_first != 0)
-        finish_erases(s);
+        purge_erased_messages_from_history(s);
     history_log_turn(s);
 }
 
@@ -319,20 +319,20 @@ enum store_rc stream_facts_read(struct stream *s, slice bytes, uint64_t last)
 }
 
 /* Returns true if the duplicate window may have the ID of a message that is gone. */
-static bool has_ids_of_removed(const struct stream *s)
+static bool may_have_ids_of_removed_messages(const struct stream *s)
 {
     struct store_state st;
     store_state(s->store, &st);
     return s->ids.count > 0 && (msg_ids_oldest(&s->ids) < st.first || st.first + st.msgs <= st.last);
 }
 
-void stream_ids_write(const struct stream *s, uint64_t through, struct byte_buf *out)
+void stream_write_duplicate_window(const struct stream *s, uint64_t through, struct byte_buf *out)
 {
-    if (has_ids_of_removed(s))
+    if (may_have_ids_of_removed_messages(s))
         msg_ids_write(&s->ids, through, out);
 }
 
-enum store_rc stream_ids_read(struct stream *s, slice bytes)
+enum store_rc stream_read_duplicate_window(struct stream *s, slice bytes)
 {
     uint64_t through;
     enum store_rc rc = msg_ids_read(&s->ids, bytes, &through);
@@ -341,7 +341,7 @@ enum store_rc stream_ids_read(struct stream *s, slice bytes)
     return rc;
 }
 
-bool stream_has_snapshot_ids(const struct stream *s)
+bool stream_has_msg_ids_from_snapshot(const struct stream *s)
 {
     return s->history.has_snapshot_ids;
 }
@@ -357,7 +357,7 @@ void stream_backup_history(const struct stream *s, struct byte_buf *out)
     fact_write(&facts, &(struct fact){FACT_ANCESTOR, slice_make(identity, sizeof identity),
                                       slice_make(room, put_uv(room, stream_visible(s))), 0});
     if (s->ids.count <= IDS_FILE_MAX)
-        stream_ids_write(s, stream_visible(s), &ids);
+        stream_write_duplicate_window(s, stream_visible(s), &ids);
     positions_write(s, buf_view(&facts), buf_view(&ids), out);
     out->failed |= facts.failed || ids.failed;
 }
@@ -402,7 +402,8 @@ bool stream_history_read(struct stream *s, slice bytes, uint64_t last)
     s->last_id_lost = lost;
     if (reader_left(&r) == 0)
         return true;
-    s->history.has_snapshot_ids = stream_ids_read(s, take_bytes(&r, reader_left(&r))) == STORE_OK;
+    s->history.has_snapshot_ids =
+        stream_read_duplicate_window(s, take_bytes(&r, reader_left(&r))) == STORE_OK;
     if (!s->history.has_snapshot_ids)
         stream_log(s, 2, "Stream '%.*s' could not use the message ids of a snapshot", (int)s->config.name.len,
                    (const char *)s->config.name.ptr);
@@ -423,8 +424,8 @@ void stream_restore_last_time(struct stream *s, int64_t ts)
 
 /* ---- opening and closing ---- */
 
-/* Returns what a restore has left in sources.db under this name. */
-static slice restored_record(slice file, slice name)
+/* Returns the value of the entry with this name in a restored sources.db, or an empty slice. */
+static slice find_entry_in_sources_db(slice file, slice name)
 {
     struct side_reader r;
     struct source_entry e;
@@ -445,14 +446,16 @@ enum store_rc stream_history_open(struct stream *s, struct store *store, const s
     enum store_rc rc = s->history.store != NULL ? history_log_read(s, st.last, now) : STORE_OK;
     if (rc != STORE_OK)
         return rc;
-    slice ids = files[CHECKPOINT_IDS].len > 0 ? files[CHECKPOINT_IDS]
-                                              : restored_record(files[CHECKPOINT_SOURCES], STREAM_IDS_SOURCE);
+    slice ids = files[CHECKPOINT_IDS].len > 0
+                    ? files[CHECKPOINT_IDS]
+                    : find_entry_in_sources_db(files[CHECKPOINT_SOURCES], STREAM_IDS_SOURCE);
     if (id_window(s) > 0 && msg_ids_file_through(ids) > s->ids_through) {
         rc = msg_ids_read(&s->ids, ids, &s->ids_through);
         history_log_invalidate(s);
     }
-    slice facts = s->facts.index.count == 0 ? restored_record(files[CHECKPOINT_SOURCES], STREAM_FACTS_SOURCE)
-                                            : SLICE_EMPTY;
+    slice facts = s->facts.index.count == 0
+                      ? find_entry_in_sources_db(files[CHECKPOINT_SOURCES], STREAM_FACTS_SOURCE)
+                      : SLICE_EMPTY;
     if (rc != STORE_NO_MEMORY && facts.len > 0)
         rc = stream_facts_read(s, facts, st.last);
     schedules_read(s, files[CHECKPOINT_SCHEDULES]);

@@ -74,11 +74,11 @@ enum store_rc stream_facts_read(struct stream *, slice bytes, uint64_t last);
  * Returns false on allocation failure. */
 bool stream_restore_position(struct stream *, slice name, uint64_t seq, slice identity, uint64_t as_of);
 /* Appends the duplicate window up to sequence `through`, unless the stored messages have all its IDs. */
-void stream_ids_write(const struct stream *, uint64_t through, struct byte_buf *);
+void stream_write_duplicate_window(const struct stream *, uint64_t through, struct byte_buf *);
 /* Replaces the duplicate window by that of another replica. Returns the errors of msg_ids_read. */
-enum store_rc stream_ids_read(struct stream *, slice bytes);
-/* Returns whether the last snapshot has brought the duplicate window. */
-bool stream_has_snapshot_ids(const struct stream *);
+enum store_rc stream_read_duplicate_window(struct stream *, slice bytes);
+/* Returns whether the last Raft snapshot contained the duplicate window. */
+bool stream_has_msg_ids_from_snapshot(const struct stream *);
 /* Appends the sources.db that a backup carries, with the facts and the duplicate window. */
 void stream_backup_history(const struct stream *, struct byte_buf *);
 /* If the stream was restored, writes the JSON member from which a mirror or source learns the backups that it

@@ -268,7 +268,7 @@ void history_log_turn(struct stream *s)
 }
 
 /* Returns true if the history holds only the list of server runs, and so no ID or subject of a message. */
-static bool has_only_runs(const struct stream *s)
+static bool history_has_only_server_runs(const struct stream *s)
 {
     return status_of(s).state == NOTES_OPEN && !s->history.has_noted_text && s->ids.count == 0;
 }
@@ -282,7 +282,7 @@ bool history_log_rewrite(struct stream *s)
         history_log_retire(s);
         return true;
     }
-    if (has_only_runs(s))
+    if (history_has_only_server_runs(s))
         return true;
     if (s->policy.suspended || !may_write_without_message(s) || !store_has_room(s->history.store, 1) ||
         !write_checkpoint(s, true))

@@ -39,7 +39,7 @@ bool stream_removal_may_fail(const struct stream *s)
     return s->consumer_registry.holder->removal_mark != 0;
 }
 
-bool stream_knows_id(const struct stream *s, slice id)
+bool stream_has_durable_msg_id(const struct stream *s, slice id)
 {
     const uint64_t seq = s->rewound ? 0 : msg_ids_find(&s->ids, id, stream_last_time(s), INT64_MAX);
     return seq != 0 && seq <= stream_visible(s);

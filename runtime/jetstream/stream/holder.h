@@ -20,8 +20,7 @@ struct stream_holder {
     void (*interrupted)(struct stream_holder *);
     /* Adds members to the `state` of the stream's info. */
     void (*write_state)(struct stream_holder *, struct codec_json_writer *);
-    uint64_t
-        removal_mark; /* The stream keeps here the store's count of changes after the last purge or delete. */
+    uint64_t removal_mark; /* Set by the stream: the store's write position after the last purge or delete. */
 };
 
 /* Sets the holder, which the stream borrows, before stream_open. NULL removes it. */
@@ -46,9 +45,9 @@ bool stream_is_releasing(const struct stream *);
 /* Returns whether a purge or delete is not durable yet, so that a failure of the disk would undo it. */
 bool stream_removal_may_fail(const struct stream *);
 /* Returns whether a message with this Nats-Msg-Id is durable, and its ID is still known. */
-bool stream_knows_id(const struct stream *, slice id);
-/* Returns the sequence up to which message IDs will soon be forgotten, because half of the IDs that the
- * stream keeps are newer, or 0. */
+bool stream_has_durable_msg_id(const struct stream *, slice id);
+/* Returns the last sequence whose message ID the stream will soon forget, or 0. An ID counts as such once
+ * half of the IDs that the stream can keep are newer. */
 uint64_t stream_last_expiring_id_seq(const struct stream *);
 /* Stores or proposes a message of the holder, whatever the quotas say. Returns false if that failed. */
 bool stream_store_own(struct stream *, slice subject, slice data, int64_t now);

@@ -62,7 +62,7 @@ static bool drop_status(struct incoming *d)
     return use_rewritten_headers(d, out);
 }
 
-/* Removes the headers that `midge trace` has added, so that the stream judges and stores the user's own
+/* Removes the headers that `midge trace` has added, so that the stream validates and stores the user's own
  * message. Returns false on allocation failure. */
 static bool drop_trace_headers(struct incoming *d)
 {

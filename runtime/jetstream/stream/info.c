@@ -43,11 +43,11 @@ struct stream_figures stream_figures_of(struct stream *s)
     struct stream_figures f = {.consumers = stream_consumer_count(s),
                                .refused_copies = s->misses.counts[MISS_REFUSED_COPY]};
     store_state(s->store, &f.state);
-    f.state.num_subjects += tiering_folded_subjects(s);
+    f.state.num_subjects += tiering_count_subjects_not_in_state(s);
     return f;
 }
 
-uint64_t stream_count_at_most(struct stream *s, struct store_filter filter)
+uint64_t stream_match_count_upper_bound(struct stream *s, struct store_filter filter)
 {
     struct store_cursor cursor = {0};
     struct store_state st;
@@ -94,6 +94,6 @@ void stream_state_write(struct stream *s, struct codec_json_writer *w, const str
     misses_write(s, w);
     tiering_write(s, w);
     if (o->runs)
-        stream_runs_write(s, w);
+        stream_write_server_runs(s, w);
     codec_json_object_end(w);
 }

@@ -8,7 +8,7 @@
 #define REST_MIN     (200 * (NS_PER_SECOND / 1000))
 #define REST_PER_JOB (20 * (NS_PER_SECOND / 1000000))
 
-static bool may_lack_consumers(const struct stream *s)
+static bool may_have_consumers_yet_to_join(const struct stream *s)
 {
     const struct consumer_registry *m = &s->consumer_registry;
     return s->ended || !s->jobs.knows_consumers || s->policy.uninformed || m->migrating ||
@@ -16,7 +16,7 @@ static bool may_lack_consumers(const struct stream *s)
 }
 
 /* Returns the first sequence that the consumer has yet to read. */
-static uint64_t first_unread(const struct stream *s, const struct stream_consumer *c)
+static uint64_t first_seq_unread_by_consumer(const struct stream *s, const struct stream_consumer *c)
 {
     const struct consumer_state *state = c->ops->state(c->consumer);
     uint64_t trusted = epochs_trusted_through(&s->view.epochs, c->config, state);
@@ -29,12 +29,12 @@ uint64_t jobs_first_kept_from_expiry(void *stream)
     uint64_t from = UINT64_MAX;
     if (!s->jobs.are_spared)
         return from;
-    if (may_lack_consumers(s))
+    if (may_have_consumers_yet_to_join(s))
         return 1;
     for (const struct stream_consumer *c = s->consumer_registry.with_dead_letters; c != NULL;
          c = c->next_with_dead_letters) {
         const struct seqmap_entry *pending = seqmap_after(&c->ops->state(c->consumer)->pending, 0);
-        uint64_t first = first_unread(s, c);
+        uint64_t first = first_seq_unread_by_consumer(s, c);
         first = pending != NULL && pending->key < first ? pending->key : first;
         from = c->spares_jobs && first < from ? first : from;
     }
@@ -67,7 +67,7 @@ void jobs_turn(struct stream *s, int64_t now)
         s->expire_at = stream_wall(s, now);
 }
 
-bool jobs_hide_messages(const struct stream *s, int64_t now)
+bool jobs_must_hide_from_consumers(const struct stream *s, int64_t now)
 {
     return !s->jobs.knows_consumers && !is_replicated(s) && has_overdue_message(s, now);
 }
@@ -83,10 +83,10 @@ static bool consumer_does_not_need_message(void *ctx, void *who)
 {
     const struct unread_search *search = ctx;
     const struct stream_consumer *c = who;
-    return !c->spares_jobs || search->seq < first_unread(search->stream, c);
+    return !c->spares_jobs || search->seq < first_seq_unread_by_consumer(search->stream, c);
 }
 
-/* A message that only blocks its key has its whole dead letter already, so max_age may remove it. */
+/* max_age may remove a message whose dead letter is complete, even if the message still blocks its key. */
 static bool must_keep_for_dead_letter(const struct stream *s, const struct store_msg *m)
 {
     for (const struct stream_consumer *c = s->consumer_registry.with_dead_letters; c != NULL;
@@ -106,16 +106,17 @@ bool stream_keeps_for_dead_letter(const struct stream *s, const struct store_msg
     return s->jobs.are_spared && must_keep_for_dead_letter(s, m);
 }
 
-static bool may_scan(const struct stream *s)
+static bool may_scan_overdue_messages(const struct stream *s)
 {
     return s->leads && s->jobs.are_spared && s->policy.current.limits.max_age_ns > 0 &&
-           !s->policy.suspended && !s->rewound && !may_lack_consumers(s);
+           !s->policy.suspended && !s->rewound && !may_have_consumers_yet_to_join(s);
 }
 
-void jobs_begin_scan(struct stream *s, int64_t now)
+void jobs_begin_overdue_scan(struct stream *s, int64_t now)
 {
     struct stream_jobs *j = &s->jobs;
-    if (j->pass_at != 0 || now < j->rest_until || !may_scan(s) || !has_overdue_message(s, now))
+    if (j->pass_at != 0 || now < j->rest_until || !may_scan_overdue_messages(s) ||
+        !has_overdue_message(s, now))
         return;
     uint64_t from = jobs_first_kept_from_expiry(s);
     j->pass_at = from != UINT64_MAX ? from : 0;
@@ -126,13 +127,13 @@ void jobs_begin_scan(struct stream *s, int64_t now)
         stream_wake(s, STREAM_NOW);
 }
 
-bool jobs_scan_step(struct stream *s, size_t, int64_t now)
+bool jobs_overdue_scan_step(struct stream *s, size_t, int64_t now)
 {
     struct stream_jobs *j = &s->jobs;
     const struct store_limits *limits = &s->policy.current.limits;
     struct store_msg m[PASS_STEP];
     size_t count = 0, at = 0;
-    if (j->pass_at == 0 || !may_scan(s) || !stream_may_expire(s)) {
+    if (j->pass_at == 0 || !may_scan_overdue_messages(s) || !stream_may_expire(s)) {
         j->pass_at = 0;
         return false;
     }
@@ -145,7 +146,7 @@ bool jobs_scan_step(struct stream *s, size_t, int64_t now)
         else if (j->counting.count++ == 0)
             j->counting = (struct overdue_jobs){1, m[at].seq, time_after(m[at].ts, limits->max_age_ns)};
     }
-    expiry_remove_queued_with_older(s, now);
+    expiry_remove_queued_keeping_older(s, now);
     /* After STORE_AGAIN the scan continues when the block has been read. The next scan repeats a failed
      * read. */
     if (at == count && (rc == STORE_OK || rc == STORE_AGAIN))
@@ -160,5 +161,6 @@ struct overdue_jobs stream_overdue_jobs(const struct stream *s)
 {
     struct store_state st;
     store_state(s->store, &st);
-    return may_scan(s) && st.first <= s->jobs.overdue.first ? s->jobs.overdue : (struct overdue_jobs){0};
+    return may_scan_overdue_messages(s) && st.first <= s->jobs.overdue.first ? s->jobs.overdue
+                                                                             : (struct overdue_jobs){0};
 }

@@ -14,8 +14,8 @@
 
 #define PATH_HEADER "Midge-Path"
 #define MARK_LEN    8
-/* How often a stream stores a message whose Midge-Path header already names it. The second time can be a
- * refill from its own mirror. */
+/* How many times a stream may store a message whose Midge-Path header already names that stream. A second
+ * time is legitimate when the stream is refilled from its own mirror. */
 #define PATH_ROUNDS 2
 #define PATH_HOPS   64 /* The longest path, for a circle in which the subject keeps changing. */
 
@@ -68,7 +68,8 @@ static void mark_of(const struct stream *s, slice subject, char mark[MARK_LEN + 
     snprintf(mark, MARK_LEN + 1, "%08" PRIx32, (uint32_t)hash);
 }
 
-bool loop_extend_path(struct stream *s, const struct stream_message *m, struct codec_out *hdr, int64_t now)
+bool loop_check_and_extend_path_header(struct stream *s, const struct stream_message *m,
+                                       struct codec_out *hdr, int64_t now)
 {
     char mark[MARK_LEN + 1], text[(PATH_HOPS + 1) * MARK_LEN];
     slice path = SLICE_EMPTY;
@@ -92,11 +93,12 @@ bool loop_extend_path(struct stream *s, const struct stream_message *m, struct c
     return true;
 }
 
-bool loop_check_publish(struct stream *s, const struct stream_message *m, struct codec_out *hdr, int64_t now)
+bool loop_check_publish_for_cycle(struct stream *s, const struct stream_message *m, struct codec_out *hdr,
+                                  int64_t now)
 {
     slice path;
     if (is_delivery(m))
-        return loop_extend_path(s, m, hdr, now);
+        return loop_check_and_extend_path_header(s, m, hdr, now);
     if (m->hdr.len > 0 && codec_headers_get_unchecked(m->hdr, SLICE_LIT(PATH_HEADER), &path))
         codec_headers_strip(hdr, m->hdr, SLICE_LIT(PATH_HEADER));
     return true;

@@ -13,9 +13,11 @@ bool loop_ends_republish(struct stream *, const struct stream_message *, int64_t
 /* Returns false and warns if the stream has stored this copy too often. Otherwise writes the message's
  * headers with the stream's entry in Midge-Path into the empty `hdr`, unless they would exceed max_msg_size.
  * The caller checks `hdr` for an allocation failure. */
-bool loop_extend_path(struct stream *, const struct stream_message *, struct codec_out *hdr, int64_t now);
-/* Works like loop_extend_path for the delivery of a push consumer. Any other publish begins a new path, so
- * its headers are written without the old one, if it has one. */
-bool loop_check_publish(struct stream *, const struct stream_message *, struct codec_out *hdr, int64_t now);
+bool loop_check_and_extend_path_header(struct stream *, const struct stream_message *, struct codec_out *hdr,
+                                       int64_t now);
+/* For a push consumer's delivery, this checks and extends Midge-Path like the function above. For any other
+ * publish, it writes the headers without Midge-Path into `hdr`, if the message has that header. */
+bool loop_check_publish_for_cycle(struct stream *, const struct stream_message *, struct codec_out *hdr,
+                                  int64_t now);
 
 #endif

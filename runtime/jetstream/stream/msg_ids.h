@@ -59,8 +59,8 @@ void msg_ids_shift(struct msg_ids *, int64_t step, int64_t now);
 void msg_ids_undo(struct msg_ids *, uint64_t last);
 /* Returns the sequence of the oldest entry, or 0 if the table is empty or that entry was replaced. */
 uint64_t msg_ids_oldest(const struct msg_ids *);
-/* Return the sequence, which is 0 after a replacement, and the time of the entry that has `nth` older ones.
- * `nth` must be below `count`. */
+/* These return the sequence and the time of the entry at index `nth`, counted from the oldest. The sequence
+ * is 0 for a replaced entry. `nth` must be below `count`. */
 uint64_t msg_ids_seq_at(const struct msg_ids *, size_t nth);
 int64_t msg_ids_time_at(const struct msg_ids *, size_t nth);
 /* Frees the memory and leaves an empty table with the same seeds. */

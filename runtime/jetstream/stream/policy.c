@@ -70,7 +70,7 @@ void policy_start(struct stream *s)
     s->policy.current = stream_policy_of(&s->config);
     s->policy.in_store = stream_replica_store_limits(&s->config);
     s->policy.suspended = s->options.log.replays;
-    s->jobs.are_spared = stream_expiry_waits(&s->config);
+    s->jobs.are_spared = stream_max_age_awaits_dead_letters(&s->config);
 }
 
 static enum store_rc set_store_limits(struct stream *s, const struct store_limits *limits, size_t budget)
@@ -210,7 +210,7 @@ enum store_rc policy_configure(struct stream *s, const struct stream_config *nex
     enum store_rc rc = at_once ? stream_finish_removal(s) : STORE_OK;
     if (rc != STORE_OK)
         return rc;
-    s->jobs.are_spared = stream_expiry_waits(next);
+    s->jobs.are_spared = stream_max_age_awaits_dead_letters(next);
     rc = at_once ? begin_change(s, &limits, meta, now)
                  : store_update(s->store, &p->in_store, is_logged ? SLICE_EMPTY : meta, BEFORE_ALL_MESSAGES);
     if (rc == STORE_OK && is_logged)
@@ -222,7 +222,7 @@ enum store_rc policy_configure(struct stream *s, const struct stream_config *nex
     if (rc == STORE_OK)
         s->inflight.max_per_subject = next->max_msgs_per_subject;
     else
-        s->jobs.are_spared = stream_expiry_waits(&s->config);
+        s->jobs.are_spared = stream_max_age_awaits_dead_letters(&s->config);
     return rc;
 }
 

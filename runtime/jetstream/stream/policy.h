@@ -85,8 +85,8 @@ void stream_hold_retention(struct stream *, bool on);
 uint64_t stream_lease_take(struct stream *);
 bool stream_lease_holds(const struct stream *, uint64_t token);
 void stream_lease_release(struct stream *, uint64_t token);
-/* Returns true while a replicated stream has, or has yet to get, an acknowledged message that its leader is
- * going to remove because no consumer needs it. */
+/* Returns true if a replicated stream's leader is going to remove the acknowledged message `seq`, because no
+ * consumer needs it. This replica may have yet to receive the message. */
 bool stream_will_remove_acked(struct stream *, uint64_t seq);
 /* Returns true for a work queue with a mirror or source, where a job can wait for several consumers. */
 bool stream_is_copied_queue(const struct stream *);

@@ -170,8 +170,9 @@ enum store_rc stream_track_step(struct stream *s)
     slice name;
     if (s->search == NULL)
         return STORE_OK;
-    bool downloads = s->tier != NULL && !has_all_facts(s) &&
-                     (facts_get(&s->facts, FACT_UNSEARCHED, SLICE_EMPTY) != NULL || tiering_is_borrowed(s));
+    bool downloads =
+        s->tier != NULL && !has_all_facts(s) &&
+        (facts_get(&s->facts, FACT_UNSEARCHED, SLICE_EMPTY) != NULL || tiering_awaits_recovery_takeover(s));
     for (struct byte_reader r = tracked_names(s);
          downloads && source_table_is_before(s->search, stream_tier_first_local(s)) &&
          next_name(&r, &name);) {

@@ -339,7 +339,7 @@ static bool strip_headers_and_route(struct stream *s, const struct stream_publis
 bool stream_publish(struct stream *s, const struct stream_publish *p, int64_t now)
 {
     struct codec_out hdr = js_out();
-    if (!loop_check_publish(s, &p->message, &hdr, now))
+    if (!loop_check_publish_for_cycle(s, &p->message, &hdr, now))
         return true;
     if (hdr.len == 0 && hdr.ptr == NULL)
         return strip_headers_and_route(s, p, now);

@@ -217,8 +217,8 @@ enum store_rc recover_lost_sequences(struct stream *s, int64_t now)
                                   : STORE_NO_MEMORY;
 }
 
-/* Returns true if the last message has ended a schedule. note_write puts its rollup in the second slot. */
-static bool ends_with_schedule(const struct stream *s)
+/* Returns true if the last message has ended a schedule, whose rollup is the FACT_ROLLUP named "\1". */
+static bool has_last_message_ended_schedule(const struct stream *s)
 {
     const struct fact *f = facts_get(&s->facts, FACT_ROLLUP, SLICE_LIT("\1"));
     return f != NULL && f->as_of == stream_last(s) && s->tier == NULL && !is_replicated(s);
@@ -236,7 +236,8 @@ static void restore_limits(struct stream *s, int64_t now)
 {
     enum store_rc rc =
         s->config.allow_atomic || store_was_rebuilt(store_local(s->store)) ? recover_tail(s, now) : STORE_OK;
-    if (rc == STORE_OK && (tail_work_at(s, stream_last(s)) == TAIL_ROLL_UP_BATCH || ends_with_schedule(s)))
+    if (rc == STORE_OK &&
+        (tail_work_at(s, stream_last(s)) == TAIL_ROLL_UP_BATCH || has_last_message_ended_schedule(s)))
         rc = recover_rollups(s);  /* The evictions before a batch are recorded, so none comes back. */
     s->rewound |= rc != STORE_OK; /* stream_roll_back repeats the cut, and refuses writes until then. */
     enum store_rc limited = policy_configure(s, &s->config, SLICE_EMPTY, now);

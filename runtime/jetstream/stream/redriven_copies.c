@@ -6,7 +6,7 @@
 #include "store/tail.h"
 
 /* The value of a fact is the consumer's name after its length, and then the subject. */
-bool redriven_copy_note(struct incoming *d)
+bool redriven_copy_record_fact(struct incoming *d)
 {
     slice consumer = dead_copy_addressee(d->hdr);
     SCOPED_BUF value = {0};
@@ -78,7 +78,8 @@ enum store_rc load_last_without_redriven(struct stream *s, slice filter, struct 
 {
     enum store_rc rc = store_load_last(s->store, filter, m);
     if (rc == STORE_OK && m->hdr.len > 0 && s->config.retention != RETENTION_WORKQUEUE)
-        rc = dead_copy_skip_redriven(s->store, (struct store_filter){.subjects = &filter, .count = 1}, m);
+        rc = dead_copy_rewind_to_non_redriven_msg(s->store,
+                                                  (struct store_filter){.subjects = &filter, .count = 1}, m);
     return rc;
 }
 
@@ -109,8 +110,8 @@ static enum store_rc replace_redriven(struct stream *s, struct seqset *seqs)
         const slice subject = take_bytes(&r, reader_left(&r));
         enum store_rc rc = store_load(s->store, seq, &m);
         if (rc == STORE_OK)
-            rc = dead_copy_skip_redriven(s->store, (struct store_filter){.subjects = &subject, .count = 1},
-                                         &m);
+            rc = dead_copy_rewind_to_non_redriven_msg(
+                s->store, (struct store_filter){.subjects = &subject, .count = 1}, &m);
         if (rc != STORE_OK && rc != STORE_NOT_FOUND)
             return rc;
         if (rc == STORE_OK)
@@ -120,7 +121,7 @@ static enum store_rc replace_redriven(struct stream *s, struct seqset *seqs)
     return STORE_OK;
 }
 
-/* A reply shows one moment of the stream, so it cannot wait for a read once it has begun. */
+/* A reply must show a single state of the stream, so it cannot wait for a disk read once it has begun. */
 static enum store_rc report_last_messages(struct stream *s, const struct seqset *seqs, store_msg_fn fn,
                                           void *ctx)
 {

@@ -14,7 +14,7 @@
 struct incoming;
 
 /* Records the message if a redrive has stored it. Returns false on allocation failure. */
-bool redriven_copy_note(struct incoming *);
+bool redriven_copy_record_fact(struct incoming *);
 /* Returns the consumer for which a redrive has stored the message, or an empty slice for any other. */
 slice redriven_copy_consumer(const struct stream *, uint64_t seq);
 /* Implements consumer_stream.each_copy. */

@@ -70,7 +70,7 @@ static void on_durable(void *request, const struct js_failure *why, uint64_t cou
         reply(request, NULL, count);
 }
 
-void removals_repeat(struct stream *s, int64_t now)
+void removals_retry_postponed(struct stream *s, int64_t now)
 {
     struct removal_request *due = NULL;
     /* An attempt can end other requests, so the loop must not keep a pointer to one. */
@@ -100,7 +100,7 @@ void removals_after_rollback(struct stream *s, uint64_t last)
 }
 
 /* Recovers from an earlier failure, so that its error is not attributed to this attempt. */
-static enum store_rc prepare_attempt(struct removal_request *r, int64_t now)
+static enum store_rc prepare_removal_attempt(struct removal_request *r, int64_t now)
 {
     struct stream *s = r->stream;
     const enum store_rc rc = is_replicated(s) ? STORE_OK : store_recover_now(store_local(s->store));
@@ -177,7 +177,7 @@ void purge_note_change(struct stream *s, int64_t msgs, uint64_t seq, slice subje
     p->unlisted = p->unlisted || msgs != -1 || seq == 0 || !purge_list_add(&p->list, seq, subject);
 }
 
-static void end_attempt(struct stream *s, struct purge *p, enum store_rc rc, int64_t now)
+static void end_purge_attempt(struct stream *s, struct purge *p, enum store_rc rc, int64_t now)
 {
     struct js_failure why = {0};
     if ((rc == STORE_OK || p->request.has_begun) &&
@@ -199,9 +199,9 @@ static void end_attempt(struct stream *s, struct purge *p, enum store_rc rc, int
     }
 }
 
-/* Adds the removals of the last attempt that no rollback has undone to the count. The store does not say
- * which they are, so the stream's other removals meanwhile may be counted too. */
-static void count_last_attempt(struct purge *p, const struct store_state *st)
+/* Adds the last attempt's removals to the purged count, except those that a rollback has undone. The store
+ * does not identify them, so other removals from the stream in the meantime may be counted too. */
+static void add_last_attempt_to_purged_count(struct purge *p, const struct store_state *st)
 {
     const int64_t gone = (int64_t)(p->msgs - st->msgs) + (int64_t)(st->last - p->last);
     if (gone > 0)
@@ -225,15 +225,15 @@ static enum store_rc exclude_later_messages(struct stream *s, struct purge *p)
     return rc;
 }
 
-static enum store_rc begin_attempt(struct stream *s, struct purge *p, int64_t now)
+static enum store_rc begin_purge_attempt(struct stream *s, struct purge *p, int64_t now)
 {
     struct store_state st;
-    const enum store_rc rc = prepare_attempt(&p->request, now);
+    const enum store_rc rc = prepare_removal_attempt(&p->request, now);
     if (rc != STORE_OK)
         return rc;
     store_state(s->store, &st);
     if (p->request.is_repeated)
-        count_last_attempt(p, &st);
+        add_last_attempt_to_purged_count(p, &st);
     p->msgs = st.msgs;
     p->last = st.last;
     p->below = p->asked_below;
@@ -258,7 +258,7 @@ bool purge_step(struct stream *s, size_t budget, int64_t now)
     struct purge *p = s->purges;
     if (p == NULL || stream_defers_changes(s))
         return false;
-    enum store_rc rc = p->cursor.work == NULL ? begin_attempt(s, p, now) : STORE_OK;
+    enum store_rc rc = p->cursor.work == NULL ? begin_purge_attempt(s, p, now) : STORE_OK;
     stream_report_removals(s, now); /* Queued removals would make the list of purged messages unusable. */
     if (rc == STORE_OK)
         rc = purge_within_budget(s, p, budget);
@@ -268,7 +268,7 @@ bool purge_step(struct stream *s, size_t budget, int64_t now)
         return rc == STORE_MORE;
     }
     s->purges = p->next;
-    end_attempt(s, p, rc, now);
+    end_purge_attempt(s, p, rc, now);
     return s->purges != NULL;
 }
 
@@ -345,7 +345,7 @@ enum store_rc remove_one(struct stream *s, uint64_t seq, bool erase, struct js_f
     struct store_state st;
     enum store_rc rc = store_remove(s->store, seq, erase ? STORE_REMOVE_ERASE : STORE_REMOVE, removed);
     if (rc == STORE_OK && erase && (*removed || is_replicated(s)))
-        history_erase(s, seq);
+        history_forget_erased_message(s, seq);
     if (rc == STORE_OK && *removed)
         return rc;
     *removed = false;
@@ -370,9 +370,9 @@ static enum store_rc remove_again(struct stream *s, const struct deletion *d)
     enum store_rc rc = remove_one(s, d->seq, d->erase, NULL, &removed);
     if (rc != STORE_OK || removed || !d->erase)
         return rc;
-    rc = store_erase_removed(store_local(s->store), d->seq);
+    rc = store_overwrite_removed_message(store_local(s->store), d->seq);
     if (rc == STORE_OK)
-        history_erase(s, d->seq);
+        history_forget_erased_message(s, d->seq);
     return rc;
 }
 
@@ -382,7 +382,7 @@ static void attempt_deletion(struct removal_request *r, int64_t now)
     struct stream *s = r->stream;
     struct js_failure why = {0};
     bool removed = false;
-    enum store_rc rc = prepare_attempt(r, now);
+    enum store_rc rc = prepare_removal_attempt(r, now);
     const uint64_t before = written(s);
     s->on_request++;
     if (rc == STORE_OK)

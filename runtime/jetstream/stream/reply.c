@@ -51,7 +51,7 @@ void reply_despite_no_ack(struct stream *s, slice reply, slice payload, uint64_t
                                               .message = {.subject = reply, .data = payload}});
 }
 
-void reply_stored(struct stream *s, slice reply, slice payload, uint64_t seq)
+void send_puback_when_durable(struct stream *s, slice reply, slice payload, uint64_t seq)
 {
     send_or_queue(s, &(struct reply_item){.kind = REPLY_PUBACK,
                                           .mark = reply_mark(s),

@@ -47,8 +47,8 @@ bool reply_queue_put(struct reply_queue *, const struct reply_item *);
 bool reply_queue_first(const struct reply_queue *, struct reply_item *);
 /* Removes the first item, which must exist. */
 void reply_queue_drop_first(struct reply_queue *);
-/* Records the error in every item whose mark is above `durable`, or that waits for an fsync. The PubAcks of
- * the messages up to `kept_seq` stay as they are. */
+/* Sets the error in every item that is not durable yet or waits for an fsync. The PubAcks of the messages up
+ * to the store_progress's `kept_seq` stay as they are. */
 void reply_queue_fail(struct reply_queue *, struct store_progress, enum store_rc);
 /* Returns the bytes that the items take. */
 static inline size_t reply_queue_size(const struct reply_queue *w)

@@ -350,7 +350,7 @@ static bool may_read_again(const struct consumer_config *c, uint64_t seq)
     char text[24];
     if (!c->sourcing || c->opt_start_seq != seq)
         return false;
-    /* After a restart below its configured start, the consumer delivers this message like any other. */
+    /* A consumer that was restarted below its opt_start_seq delivers this message like any other. */
     slice restart = js_metadata_get(&c->metadata, RESTART_KEY);
     snprintf(text, sizeof text, "%" PRIu64, seq);
     return (restart.len == 0 || slice_eq_str(restart, text)) &&
@@ -447,7 +447,7 @@ void stream_check_interest(struct stream *s)
 {
     if (is_replicated(s))
         settle_unproven(s);
-    awaited_copies_check(s);
+    awaited_copies_refresh_consumer_list(s);
     if (s->config.retention == RETENTION_INTEREST)
         absent_find_lost(s);
     if (s->config.retention != RETENTION_LIMITS)
@@ -495,9 +495,9 @@ void retention_end_leases(struct consumer_registry *m)
     m->proposed_leased = LEASED_UNPROPOSED;
 }
 
-/* Returns whether the acknowledged messages that a backup lease keeps could make a limit remove others. Half
- * of a limit leaves room for what arrives until they are removed. A stream with discard new only refuses
- * publishes meanwhile, but the refusal of one subject would look like that of a duplicate job. */
+/* Returns whether the acknowledged messages that a backup lease keeps could make a limit evict others. The
+ * threshold is half of a limit, which leaves room for new messages. With discard new a full stream only
+ * refuses publishes, but a per-subject refusal would look to the publisher like a duplicate job. */
 static bool leases_risk_hitting_limits(const struct stream *s)
 {
     const struct stream_config *c = &s->config;
@@ -512,7 +512,7 @@ static bool leases_risk_hitting_limits(const struct stream *s)
 
 /* Tells the replicas whether there are backup leases. A consumer's leader on any of them would otherwise
  * withhold the confirmation of an ack until the message is removed. */
-static void announce_leases(struct stream *s)
+static void replicate_backup_lease_state(struct stream *s)
 {
     struct consumer_registry *m = &s->consumer_registry;
     bool is_leased = m->leases > 0 && is_replicated(s);
@@ -544,7 +544,7 @@ bool retention_step(struct stream *s)
     }
     if (s->consumer_registry.leases > 0 && leases_risk_hitting_limits(s))
         retention_end_leases(&s->consumer_registry);
-    announce_leases(s);
+    replicate_backup_lease_state(s);
     if (s->consumer_registry.leases > 0)
         return false;
     /* A store that is not loaded looks empty, so every ack would seem to precede its message. */
@@ -552,7 +552,7 @@ bool retention_step(struct stream *s)
         return false;
     absent_note_workers(s);
     absent_note_assignments(s);
-    /* A work queue that awaits a mirror or source keeps the acks too, because a sweep may miss them. */
+    /* Acks stay queued while a mirror or source is awaited, because a later sweep may miss them. */
     if (source_consumers_are_awaited(s))
         return false;
     bool more = settle(s);

@@ -116,7 +116,7 @@ enum verdict rule_expected_subject_seq(struct incoming *d)
     if (d->s->tier != NULL && tiering_is_recovering(d->s))
         return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_UNAVAILABLE));
     subject = subject.len > 0 ? subject : d->subject;
-    enum store_rc rc = d->s->tier != NULL ? tiering_last_of(d->s, subject, true, &last)
+    enum store_rc rc = d->s->tier != NULL ? tiering_last_seq_of_subject(d->s, subject, true, &last)
                                           : stream_last_of(d->s, subject, &last);
     if (rc == STORE_OK && last != want &&
         redriven_copy_consumer(d->s, last).len > 0) { /* Gets omit a redriven message. */
@@ -180,7 +180,7 @@ enum verdict rule_duplicate(struct incoming *d)
     slice id = header_value(&d->headers, HEADER_MSG_ID);
     if (id.len == 0 || s->config.has_mirror || !keeps_id(s, d->hdr))
         return VERDICT_PASS;
-    /* Without a duplicate window only the leader checks the ID, because a Go leader stores the retry. */
+    /* With no duplicate window only the leader checks IDs, because a leading Go server stores retries. */
     if (s->config.duplicate_window == 0 && d->admitted && is_replicated(s) &&
         dead_copy_addressee(d->hdr).len == 0)
         return VERDICT_PASS;
@@ -200,7 +200,7 @@ enum verdict rule_expected_last_id(struct incoming *d)
     bool from_log = d->admitted && is_replicated(s);
     slice want = header_value(&d->headers, HEADER_EXPECTED_LAST_ID);
     slice last = codec_out_slice(!from_log && s->inflight.msgs > 0 ? &s->proposed_id : &s->last_id);
-    if (want.len == 0 || history_is_last_id(last, want) ||
+    if (want.len == 0 || history_matches_last_msg_id(last, want) ||
         (from_log && (d->entry->decision.made || s->last_id_lost)))
         return VERDICT_PASS;
     js_fail_two(d->why, JS_ERR_STREAM_WRONG_LAST_MSG_ID, last, SLICE_EMPTY);
@@ -310,8 +310,8 @@ static bool adds_to_file_index(const struct incoming *d)
     return rc == STORE_NOT_FOUND || (rc == STORE_OK && on.msgs == 0);
 }
 
-/* The budget learns the sizes of the indexes only now and then, so the stream also estimates its own. */
-static bool index_has_room(const struct incoming *d)
+/* The memory budget learns index sizes only periodically, so the stream also estimates its own index. */
+static bool has_memory_for_subject_index(const struct incoming *d)
 {
     const struct memory_budget *b = d->s->options.memory;
     struct store_state st;
@@ -322,9 +322,9 @@ static bool index_has_room(const struct incoming *d)
            (st.num_subjects * d->subject.len < (uint64_t)b->limit / 32 || memory_budget_admits(b, 0));
 }
 
-/* The table of IDs doubles when it is full, and no ID may leave it early. The check begins before that,
- * because the messages in flight add theirs later. A small table cannot be the cause of a shortage. */
-static bool ids_have_room(const struct incoming *d)
+/* The table of message IDs doubles when it is full, and cannot drop IDs early. The memory check starts before
+ * the table is full, because messages in flight add their IDs later. A small table always passes. */
+static bool has_memory_for_msg_id(const struct incoming *d)
 {
     enum { ENTRY_BYTES = 36, SMALL_PART = 256 };
     struct memory_budget *b = (struct memory_budget *)(uintptr_t)d->s->options.memory;
@@ -341,7 +341,8 @@ enum verdict rule_server_room(struct incoming *d)
     bool has_room = q->server_has_room(q->ctx, false) ||
                     (replaces_in_memory(d) && q->server_has_room(q->ctx, true)) ||
                     mqtt_hooks.stream.may_exceed_limit(d);
-    has_room = has_room && (index_has_room(d) || !adds_to_file_index(d)) && ids_have_room(d);
+    has_room =
+        has_room && (has_memory_for_subject_index(d) || !adds_to_file_index(d)) && has_memory_for_msg_id(d);
     return has_room ? check_disk_room(d) : refuse(d, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 

@@ -10,23 +10,23 @@
 #define RUN_MAX   32                           /* the bytes of one server run in the text */
 #define MARKS_MAX ((size_t)32 * RUNS_MARK_LEN) /* Rollback markers have no separator. */
 
-static slice after_word(slice text)
+static slice skip_first_word(slice text)
 {
     const uint8_t *end = text.len == 0 ? NULL : memchr(text.ptr, ' ', text.len);
     return end == NULL ? SLICE_EMPTY : slice_from(text, (size_t)(end - text.ptr) + 1);
 }
 
-static bool has_run(slice runs, uint32_t id)
+static bool has_server_run(slice runs, uint32_t id)
 {
     char word[RUN_MAX];
     snprintf(word, sizeof word, "%08" PRIx32 " ", id);
     while (runs.len > 0 && !slice_starts(runs, slice_str(word)))
-        runs = after_word(after_word(runs));
+        runs = skip_first_word(skip_first_word(runs));
     return runs.len > 0;
 }
 
 /* Returns the sequence after which the last server run began, or 0. */
-static uint64_t last_start(slice runs)
+static uint64_t start_seq_of_last_server_run(slice runs)
 {
     uint64_t start = 0;
     for (size_t i = 0; i < runs.len; i++)
@@ -34,13 +34,13 @@ static uint64_t last_start(slice runs)
     return start;
 }
 
-/* Returns `runs`, which may lie in `text`, plus a server run from after `start` if its ID is new. */
-static slice with_run_appended(slice runs, uint32_t id, uint64_t start, char text[RUNS_TEXT_MAX])
+/* Returns the list `runs` with the server run `id` appended, unless it is listed. `runs` may be in `text`. */
+static slice with_server_run_appended(slice runs, uint32_t id, uint64_t start, char text[RUNS_TEXT_MAX])
 {
-    if (has_run(runs, id))
+    if (has_server_run(runs, id))
         return runs;
     while (runs.len > RUNS_TEXT_MAX - RUN_MAX)
-        runs = after_word(after_word(runs));
+        runs = skip_first_word(skip_first_word(runs));
     memmove(text, slice_ptr(runs), runs.len);
     int len =
         snprintf(text + runs.len, RUN_MAX, "%s%08" PRIx32 " %" PRIu64, runs.len > 0 ? " " : "", id, start);
@@ -75,20 +75,20 @@ static size_t list_epochs(const struct stream *s, struct epoch_run runs[EPOCHS_K
 }
 
 /* Returns the ID for the server run of a Raft group before its first epoch. */
-static uint32_t id_of_group(const struct stream *s)
+static uint32_t initial_server_run_id_of_group(const struct stream *s)
 {
     return (uint32_t)(s->view.epochs.group / 2);
 }
 
-/* Returns the ID of the server run that created an R1 stream. It stands for all runs before a record. */
-static uint32_t id_of_first_run(const struct stream *s)
+/* Returns the ID of the server run that created an R1 stream. Unrecorded later runs share that ID. */
+static uint32_t id_of_first_server_run(const struct stream *s)
 {
     return (uint32_t)hash_fold((uint64_t)s->options.created, FACT_RUNS);
 }
 
-/* Returns the recorded server runs, and the epochs that have begun since. Without a record, a replicated
- * stream's list begins with its group, unless the epoch that ended that run may have been replaced. */
-static slice past_runs(const struct stream *s, const struct fact *f, char text[RUNS_TEXT_MAX])
+/* Returns the recorded server runs, plus one for each Raft epoch since. Without a record, a replicated
+ * stream's list begins with its group's ID, unless the group's first epoch may have been overwritten. */
+static slice list_past_server_runs(const struct stream *s, const struct fact *f, char text[RUNS_TEXT_MAX])
 {
     _Static_assert((EPOCHS_KEPT + 2) * RUN_MAX <= RUNS_TEXT_MAX, "the runs of all epochs fit");
     struct epoch_run epochs[EPOCHS_KEPT];
@@ -96,62 +96,62 @@ static slice past_runs(const struct stream *s, const struct fact *f, char text[R
     const slice recorded = f != NULL && f->value.len < RUNS_TEXT_MAX ? f->value : SLICE_EMPTY;
     slice runs = slice_make(memcpy(text, slice_ptr(recorded), recorded.len), recorded.len);
     if (f == NULL && is_replicated(s) && count < EPOCHS_KEPT)
-        runs = with_run_appended(runs, id_of_group(s), 0, text);
+        runs = with_server_run_appended(runs, initial_server_run_id_of_group(s), 0, text);
     else if (f == NULL && count == 0 && s->history.store != NULL)
-        runs = with_run_appended(runs, id_of_first_run(s), 0, text);
+        runs = with_server_run_appended(runs, id_of_first_server_run(s), 0, text);
     for (size_t i = 0; i < count; i++) {
-        if (epochs[i].start >= last_start(runs))
-            runs = with_run_appended(runs, epochs[i].id, epochs[i].start, text);
+        if (epochs[i].start >= start_seq_of_last_server_run(runs))
+            runs = with_server_run_appended(runs, epochs[i].id, epochs[i].start, text);
     }
     return runs;
 }
 
 /* Returns the server runs of an R1 stream. The present one begins now, unless it is among them. */
-static slice with_present_run(const struct stream *s, const struct fact *f, char text[RUNS_TEXT_MAX])
+static slice with_current_server_run(const struct stream *s, const struct fact *f, char text[RUNS_TEXT_MAX])
 {
-    const uint32_t id =
-        s->history.is_first_run ? id_of_first_run(s) : (uint32_t)hash_fold(s->facts.index.seed, FACT_RUNS);
-    return with_run_appended(past_runs(s, f, text), id, stream_last(s), text);
+    const uint32_t id = s->history.is_first_run ? id_of_first_server_run(s)
+                                                : (uint32_t)hash_fold(s->facts.index.seed, FACT_RUNS);
+    return with_server_run_appended(list_past_server_runs(s, f, text), id, stream_last(s), text);
 }
 
-void stream_runs_declare_creation(struct stream *s)
+void stream_mark_created_in_this_server_run(struct stream *s)
 {
     s->history.is_first_run = true;
 }
 
 /* Returns the stream's server runs, and begins their record if there is none. Returns an empty slice if that
  * is not possible now. */
-static slice recorded_runs(struct stream *s, char text[RUNS_TEXT_MAX])
+static slice get_or_record_server_runs(struct stream *s, char text[RUNS_TEXT_MAX])
 {
     const struct fact *f = facts_get(&s->facts, FACT_RUNS, SLICE_EMPTY);
     if (is_replicated(s) && s->view.epochs.group == 0)
         return SLICE_EMPTY;
-    slice runs = is_replicated(s) ? past_runs(s, f, text) : with_present_run(s, f, text);
+    slice runs = is_replicated(s) ? list_past_server_runs(s, f, text) : with_current_server_run(s, f, text);
     /* A replica needs no record yet, because it has its epochs. */
     return f != NULL || stream_record(s, FACT_RUNS, SLICE_EMPTY, runs) || is_replicated(s) ? runs
                                                                                            : SLICE_EMPTY;
 }
 
-void stream_runs_begin(struct stream *s)
+void stream_begin_recording_server_runs(struct stream *s)
 {
     char text[RUNS_TEXT_MAX];
-    (void)recorded_runs(s, text);
+    (void)get_or_record_server_runs(s, text);
 }
 
-void stream_runs_write(struct stream *s, struct codec_json_writer *w)
+void stream_write_server_runs(struct stream *s, struct codec_json_writer *w)
 {
     char text[RUNS_TEXT_MAX];
-    const slice runs = recorded_runs(s, text);
+    const slice runs = get_or_record_server_runs(s, text);
     if (runs.len > 0)
         codec_json_put_string(w, "midge_runs", runs);
 }
 
-slice runs_mark_text(uint32_t mark, char text[RUNS_MARK_LEN + 1])
+slice runs_format_rollback_marker(uint32_t mark, char text[RUNS_MARK_LEN + 1])
 {
     return slice_make(text, (size_t)snprintf(text, RUNS_MARK_LEN + 1, "%08" PRIx32, mark));
 }
 
-bool runs_has_mark(slice marks, slice mark)
+bool runs_has_rollback_marker(slice marks, slice mark)
 {
     while (marks.len > 0 && !slice_starts(marks, mark))
         marks = slice_from(marks, RUNS_MARK_LEN);
@@ -166,14 +166,14 @@ static bool is_mark(slice text)
     return text.len == RUNS_MARK_LEN && digits == text.len;
 }
 
-void stream_marks_write(struct stream *s, slice mark, struct codec_json_writer *w)
+void stream_record_and_write_rollback_markers(struct stream *s, slice mark, struct codec_json_writer *w)
 {
     char text[MARKS_MAX];
     const struct fact *f = facts_get(&s->facts, FACT_MARKS, SLICE_EMPTY);
     const slice marks = f != NULL ? f->value : SLICE_EMPTY;
     if (marks.len > 0)
         codec_json_put_string(w, "midge_marks", marks);
-    if (!is_mark(mark) || runs_has_mark(marks, mark))
+    if (!is_mark(mark) || runs_has_rollback_marker(marks, mark))
         return;
     const size_t kept = marks.len < MARKS_MAX - mark.len ? marks.len : MARKS_MAX - mark.len;
     memcpy(text, mark.ptr, mark.len);
@@ -182,38 +182,39 @@ void stream_marks_write(struct stream *s, slice mark, struct codec_json_writer *
     (void)stream_record(s, FACT_MARKS, SLICE_EMPTY, slice_make(text, mark.len + kept));
 }
 
-bool runs_need_epoch(const struct stream *s)
+bool runs_must_start_new_raft_epoch(const struct stream *s)
 {
     const struct fact *f = facts_get(&s->facts, FACT_RUNS, SLICE_EMPTY);
-    return f != NULL && s->view.epochs.newest == 0 && !has_run(f->value, id_of_group(s));
+    return f != NULL && s->view.epochs.newest == 0 &&
+           !has_server_run(f->value, initial_server_run_id_of_group(s));
 }
 
-void runs_keep_epochs(struct stream *s)
+void runs_save_raft_epochs_in_record(struct stream *s)
 {
     char text[RUNS_TEXT_MAX];
     const struct fact *f = facts_get(&s->facts, FACT_RUNS, SLICE_EMPTY);
-    const slice runs = past_runs(s, f, text);
+    const slice runs = list_past_server_runs(s, f, text);
     if (f != NULL && !slice_eq(runs, f->value))
-        (void)stream_record(s, FACT_RUNS, SLICE_EMPTY, runs); /* The next epoch then fails too. */
+        (void)stream_record(s, FACT_RUNS, SLICE_EMPTY, runs); /* A failure also fails the next epoch. */
 }
 
 bool runs_record_is_due(struct stream *s)
 {
     if (s->history.has_noted_run || s->history.is_first_run || is_replicated(s))
         return false;
-    /* A memory stream is in no disk snapshot, so its runs need no record until a source asks. */
+    /* A memory stream is in no disk snapshot, so it records server runs only on a source's request. */
     s->history.has_noted_run =
         s->history.store == NULL && facts_get(&s->facts, FACT_RUNS, SLICE_EMPTY) == NULL;
     return !s->history.has_noted_run;
 }
 
-bool runs_record_present(struct incoming *d)
+bool runs_record_current_server_run(struct incoming *d)
 {
     struct stream *s = d->s;
     char text[RUNS_TEXT_MAX];
     if (d->replayed || !runs_record_is_due(s))
         return true;
     const struct fact *f = facts_get(&s->facts, FACT_RUNS, SLICE_EMPTY);
-    s->history.has_noted_run = history_note(d, FACT_RUNS, SLICE_EMPTY, with_present_run(s, f, text));
+    s->history.has_noted_run = history_note(d, FACT_RUNS, SLICE_EMPTY, with_current_server_run(s, f, text));
     return s->history.has_noted_run;
 }

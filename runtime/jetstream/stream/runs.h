@@ -21,28 +21,28 @@
 
 struct incoming;
 
-/* Declares that this server run is the only one that has created the stream with this creation time, so that
- * the run needs no record. Call it before the stream is opened, on a new and empty store. */
-void stream_runs_declare_creation(struct stream *);
+/* Declares that no other server run has created a stream of this name and creation time, so this server run
+ * need not be recorded. Call it before the stream is opened, on a new and empty store. */
+void stream_mark_created_in_this_server_run(struct stream *);
 /* Writes the stream's server runs as the member midge_runs, for a source's consumer or a backup, and begins
  * the record if there is none. Writes nothing if the stream cannot record now. */
-void stream_runs_write(struct stream *, struct codec_json_writer *);
+void stream_write_server_runs(struct stream *, struct codec_json_writer *);
 /* Begins the record of the stream's server runs if there is none, so that the next backup has it. */
-void stream_runs_begin(struct stream *);
+void stream_begin_recording_server_runs(struct stream *);
 /* Records a source's rollback marker, unless it is empty or malformed, and writes the member midge_marks if
  * the stream has any. */
-void stream_marks_write(struct stream *, slice mark, struct codec_json_writer *);
+void stream_record_and_write_rollback_markers(struct stream *, slice mark, struct codec_json_writer *);
 /* [any] Returns the text of a rollback marker, which lies in `text`. */
-slice runs_mark_text(uint32_t mark, char text[RUNS_MARK_LEN + 1]);
+slice runs_format_rollback_marker(uint32_t mark, char text[RUNS_MARK_LEN + 1]);
 /* [any] Returns true if `marks`, the value of midge_marks, has this rollback marker. */
-bool runs_has_mark(slice marks, slice mark);
-/* Returns true if the stream brought server runs into its Raft group, and no epoch has ended the last one. */
-bool runs_need_epoch(const struct stream *);
+bool runs_has_rollback_marker(slice marks, slice mark);
+/* Returns true if the stream had server runs before its Raft group, and the group has no epoch after them. */
+bool runs_must_start_new_raft_epoch(const struct stream *);
 /* [leader] Adds the epochs to the list of server runs, if any. Call it before an epoch replaces another. */
-void runs_keep_epochs(struct stream *);
+void runs_save_raft_epochs_in_record(struct stream *);
 /* Returns true if the next message has to record the present server run. */
 bool runs_record_is_due(struct stream *);
 /* Records the present server run if it is due, for history_begin. Returns false on allocation failure. */
-bool runs_record_present(struct incoming *);
+bool runs_record_current_server_run(struct incoming *);
 
 #endif

@@ -449,7 +449,7 @@ static void write_headers(struct codec_out *out, const struct store_msg *schedul
     uint8_t text[64];
     headers_read(&h, schedule->hdr);
     out->len = 0;
-    /* The source message's publisher has not chosen the target, so its publisher's header is dropped. */
+    /* A sampled message loses the header that names its publisher, who did not choose this target. */
     copy_headers(out, from->hdr, from->seq == schedule->seq);
     add(out, HEADER_SCHEDULER, schedule->subject);
     add(out, HEADER_SCHEDULE_NEXT, next == STORE_TIME_NONE ? SLICE_LIT("purge") : time_text(text, next));

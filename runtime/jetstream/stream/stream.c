@@ -117,7 +117,7 @@ static void on_local_changed(void *ctx, int64_t msgs, int64_t bytes, uint64_t se
 {
     struct stream *s = ctx;
     if (s->tier != NULL)
-        tiering_local_changed(s, msgs, bytes, seq, subject);
+        tiering_on_local_store_changed(s, msgs, bytes, seq, subject);
     else
         on_changed(ctx, msgs, bytes, seq, subject);
 }
@@ -126,7 +126,7 @@ static void on_local_progress(void *ctx, struct store_progress p, enum store_rc 
 {
     struct stream *s = ctx;
     if (s->tier != NULL)
-        tiering_local_progress(s, rc);
+        tiering_on_local_store_progress(s, rc);
     else
         on_progress(ctx, p, rc);
 }
@@ -141,7 +141,8 @@ struct store_hooks stream_store_hooks(struct stream *s)
 
 struct store_limits stream_store_limits(const struct stream_config *c)
 {
-    return (struct store_limits){.max_age_ns = stream_expiry_waits(c) ? 0 : stream_limits(c).max_age_ns,
+    return (struct store_limits){.max_age_ns =
+                                     stream_max_age_awaits_dead_letters(c) ? 0 : stream_limits(c).max_age_ns,
                                  .discard = c->discard,
                                  .allow_ttl = c->allow_msg_ttl,
                                  .marker_ttl_ns = c->subject_delete_marker_ttl};
@@ -168,7 +169,7 @@ static enum long_step chore_step(struct long_task *task, size_t budget, int64_t 
 static void make_chores(struct stream *s)
 {
     static bool (*const steps[CHORES])(struct stream *, size_t, int64_t) = {
-        bulk_removal_step, expire, jobs_scan_step, schedules_fire, policy_change_step, purge_step};
+        bulk_removal_step, expire, jobs_overdue_scan_step, schedules_fire, policy_change_step, purge_step};
     for (size_t i = 0; i < CHORES; i++)
         s->chores[i] = (struct chore){.task.step = chore_step, .stream = s, .step = steps[i]};
 }
@@ -211,7 +212,7 @@ static void write_ack_head(struct stream *s)
     codec_out_put(out, SLICE_LIT(",\"seq\":"));
 }
 
-/* The first buffers hold names and IDs. A message can make the others large. */
+/* The first BOUNDED_BUFFERS buffers hold names and IDs. The others can grow as large as a message. */
 enum { BOUNDED_BUFFERS = 7, BUFFERS = 16 };
 
 static void buffers_of(struct stream *s, struct codec_out *out[BUFFERS])
@@ -415,7 +416,7 @@ bool stream_roll_back(struct stream *s, int64_t now)
     if (!s->rewound)
         s->view.lost_from = 0;
     /* No message was visible while the store was not loaded, and the consumers run before the next turn. */
-    s->view.visible = s->ready && !jobs_hide_messages(s, now) ? stream_visible(s) : 0;
+    s->view.visible = s->ready && !jobs_must_hide_from_consumers(s, now) ? stream_visible(s) : 0;
     store_finish_tail(store_local(s->store));
     return !s->rewound;
 }
@@ -447,9 +448,9 @@ enum store_rc stream_truncate(struct stream *s, uint64_t last, int64_t now)
     return STORE_OK;
 }
 
-/* Returns the time by which IDs expire. They have the leader's timestamps, so a replica goes by the last of
- * those until a quorum has confirmed its own clock. */
-static int64_t time_for_ids(struct stream *s, int64_t wall)
+/* Returns the current time for the expiry of message IDs. IDs have the leader's timestamps, so a replica uses
+ * the latest such timestamp until a quorum has confirmed the replica's clock. */
+static int64_t clock_for_msg_id_expiry(struct stream *s, int64_t wall)
 {
     s->clock_confirmed = s->clock_confirmed || !is_replicated(s) || stream_may_expire(s);
     return s->clock_confirmed || stream_last_time(s) > wall ? wall : stream_last_time(s);
@@ -457,8 +458,8 @@ static int64_t time_for_ids(struct stream *s, int64_t wall)
 
 /* Returns how many of the oldest IDs may be dropped, in a stream that keeps IDs beyond its window. Each stays
  * for a duplicate window after later ones have displaced it, and after a restart. In that time MQTT marks the
- * releases that still need theirs (mqtt/upkeep/releases.c). */
-static size_t count_displaced_ids(struct stream *s, size_t most, int64_t time)
+ * QoS 2 messages that await a PUBREL (mqtt/upkeep/releases.c). */
+static size_t count_droppable_msg_ids(struct stream *s, size_t most, int64_t time)
 {
     if (s->keeps_ids_since == 0 || s->keeps_ids_since > time)
         s->keeps_ids_since = time;
@@ -471,7 +472,7 @@ static size_t count_displaced_ids(struct stream *s, size_t most, int64_t time)
 
 static void expire_msg_ids(struct stream *s, int64_t wall)
 {
-    int64_t time = s->ids.count > 0 ? time_for_ids(s, wall) : wall;
+    int64_t time = s->ids.count > 0 ? clock_for_msg_id_expiry(s, wall) : wall;
     size_t lasting = lasting_ids(s), excess = s->ids.count > lasting ? s->ids.count - lasting : 0;
     if (excess == 0) /* A rollback may have removed the ID for which `forget_at` was set. */
         s->forget_at = STORE_TIME_NONE;
@@ -479,7 +480,7 @@ static void expire_msg_ids(struct stream *s, int64_t wall)
         return;
     size_t most = ID_EXPIRY_STEP;
     if (lasting > 0)
-        most = count_displaced_ids(s, excess < most ? excess : most, time);
+        most = count_droppable_msg_ids(s, excess < most ? excess : most, time);
     if (most > 0)
         msg_ids_expire(&s->ids, time, id_window(s), most, &s->forget_at);
     else
@@ -517,7 +518,7 @@ bool stream_sync(struct stream *s)
     return store_is_synced(s->store, s->sync.mark);
 }
 
-bool stream_settle_removals(struct stream *s, int64_t now)
+bool stream_block_until_removals_durable(struct stream *s, int64_t now)
 {
     if (is_replicated(s) || s->view.removal_mark == 0)
         return true;
@@ -563,7 +564,7 @@ static void maintain(struct stream *s, int64_t now)
     (void)store_maintain(s->store, stream_wall(s, now));
     if (stream_roll_back(s, now))
         retention_retry(s);
-    removals_repeat(s, now);
+    removals_retry_postponed(s, now);
     s->maintain_every = s->maintain_every < MAINTAIN_MAX ? s->maintain_every * 2 : MAINTAIN_MAX;
     const int64_t wall = stream_wall(s, now), due = store_maintenance_due(s->store, wall);
     const bool has_work = s->rewound || s->consumer_registry.owes_sweep || s->postponed_removals > 0;
@@ -599,7 +600,7 @@ static void notify_fetched(struct stream *s)
         list[i].fn(list[i].ctx, NULL, 0);
     free(list);
     if (s->consumer_registry.unmatched.is_reading)
-        unmatched_check_oldest(s);
+        unmatched_check_oldest_message(s);
     registry_fetched(&s->consumer_registry);
 }
 
@@ -612,7 +613,7 @@ void stream_set_wall_offset(struct stream *s, int64_t offset, int64_t now)
 {
     if (s->ids.count > 0 && offset != s->view.wall_offset)
         history_log_invalidate(s);
-    /* An unconfirmed replica's clock is being corrected, and its IDs already have the leader's times. */
+    /* A replica with an unconfirmed clock does not shift its IDs, which have the leader's timestamps. */
     bool is_step = s->clock_confirmed || !is_replicated(s);
     msg_ids_shift(&s->ids, is_step ? offset - s->view.wall_offset : 0, now + offset);
     s->view.wall_offset = offset;
@@ -651,7 +652,7 @@ void stream_turn(struct stream *s, int64_t now)
     jobs_turn(s, now);
     more |= run_long_work(s, now);
     more |= retention_step(s);
-    int64_t future_at = expire_future_stamps(s, now);
+    int64_t future_at = expire_future_dated_messages(s, now);
     int64_t tier_at = s->tier != NULL ? tiering_turn(s, now) : STORE_TIME_NONE;
     uint64_t tier_saw = s->tier != NULL ? stream_visible(s) : 0;
     const int64_t copies_at = mqtt_hooks.stream.turn(s, now);

@@ -96,9 +96,9 @@ struct history_state {
     uint64_t erased_first, erased_last, erased_mark;
     bool has_snapshot_ids;
     bool gained_sources; /* see stream_gained_sources */
-    bool is_first_run;   /* see stream_runs_declare_creation */
+    bool is_first_run;   /* see stream_mark_created_in_this_server_run */
     bool has_noted_run;  /* The next message need not record the server run (runs.h). */
-    /* The history has had a fact other than the server runs, and so may hold an ID or a subject. */
+    /* The history has held more than server runs, and so may contain a message's ID or subject. */
     bool has_noted_text;
     struct byte_buf note;
 };
@@ -185,7 +185,7 @@ struct stream {
     int64_t expire_at;
     struct byte_buf expired; /* expired messages that may need delete markers */
     int64_t forget_at;       /* when message ids expire next */
-    int64_t keeps_ids_since; /* When the open stream first had too many long-lived IDs, or 0. */
+    int64_t keeps_ids_since; /* When the stream first exceeded its limit of long-lived IDs, or 0. */
     /* The earliest time at which the leader may step down again for lack of disk space. */
     int64_t may_step_down_at;
     bool replicas_full; /* backpressure.h */
@@ -201,7 +201,7 @@ struct stream {
     struct mappings mappings;
     uint64_t mapped;        /* subjects transformed so far */
     int64_t warn_of_age_at; /* The earliest time for the next warning that max_age will end a schedule. */
-    int64_t future_at;      /* The earliest time for the next search of expire_future_stamps. */
+    int64_t future_at;      /* The earliest time of the next search for future-dated messages. */
     bool clock_confirmed;   /* A quorum has agreed with the clock since the stream was opened. */
     int64_t warn_full_at;   /* The next warning that a delete marker found no room waits until then. */
     struct misses misses;
@@ -231,14 +231,14 @@ void reply_to_publisher(struct stream *, slice reply, slice payload, uint64_t ma
 /* Sends a republished message once `mark` is durable. */
 void reply_republish(struct stream *, const struct stream_message *, uint64_t mark);
 /* Sends the PubAck of the message `seq` once that is durable, also if a later write fails. */
-void reply_stored(struct stream *, slice reply, slice payload, uint64_t seq);
+void send_puback_when_durable(struct stream *, slice reply, slice payload, uint64_t seq);
 /* Sends a PubAck with an error, like reply_to_publisher. */
 void reply_error(struct stream *, slice reply, const struct js_failure *, uint64_t mark);
 /* Works like reply_to_publisher even with no_ack, for a fast batch or a dead letter. */
 void reply_despite_no_ack(struct stream *, slice reply, slice payload, uint64_t mark);
 /* Sends a PubAck of an unreplicated stream after an fsync of all writes so far, despite a sync interval. */
 void reply_when_synced(struct stream *, slice reply, slice payload);
-/* Starts an fsync of all writes so far, and holds the writers until it ends. Returns true if it has ended. */
+/* Starts an fsync of all writes so far, and blocks publishers until it ends. Returns true if it has ended. */
 bool stream_begin_sync(struct stream *);
 /* Sends the reply to a direct get once all changes so far are durable. */
 void reply_to_get(struct stream *, const struct stream_message *);
@@ -402,9 +402,8 @@ void fast_lost(const struct incoming *);
 void fast_batches_lead(struct stream *, int64_t now);
 void fast_batches_expire(struct stream *, int64_t now);
 void fast_batches_drop(struct stream *);
-/* Marks as failed the batches whose latest message has the reply_mark `from` or a later one, unless the
- * rollback keeps it (`kept_seq` of store_progress). The next message of such a batch ends it with an error.
- */
+/* Fails each fast batch whose latest message has a reply_mark of `from` or later, unless that message is at
+ * or below `kept_seq` and so survives the rollback. The batch's next message then gets the error. */
 void fast_batches_fail(struct stream *, uint64_t from, uint64_t kept_seq, enum store_rc);
 
 /* ---- publish.c ---- */
@@ -467,11 +466,11 @@ static inline int64_t sooner(int64_t a, int64_t b)
 
 /* Implements store_hooks.expired: queues the message for a removal or a delete marker. */
 void on_expired(void *ctx, const struct store_msg *, enum store_expire_why, bool last_of_subject);
-/* Expires the first messages if a clock that was ahead has stamped them, and a later message shows that
- * max_age has passed. Returns when to call it again, or STORE_TIME_NONE. */
-int64_t expire_future_stamps(struct stream *, int64_t now);
+/* Expires the stream's first messages if their timestamps are in the future, and a later message is older
+ * than max_age. Returns when to call this again, or STORE_TIME_NONE. */
+int64_t expire_future_dated_messages(struct stream *, int64_t now);
 /* Removes the messages that on_expired has queued. Their subjects may have older messages that must stay. */
-void expiry_remove_queued_with_older(struct stream *, int64_t now);
+void expiry_remove_queued_keeping_older(struct stream *, int64_t now);
 /* Takes one step of expiry. Returns true if more messages are due. */
 bool expire(struct stream *, size_t budget, int64_t now);
 /* Advances `expire_at` for a message that was just stored. */
@@ -549,14 +548,15 @@ enum store_rc tiering_result(const struct stream *, enum store_rc);
 /* These work like the functions of tier/tier.h, and do nothing for a stream without a tier. */
 enum store_rc tiering_roll_back(struct stream *);
 void tiering_step_down(struct stream *);
-uint64_t tiering_folded_subjects(const struct stream *);
+uint64_t tiering_count_subjects_not_in_state(const struct stream *);
 /* These also work like the functions of tier/tier.h, but the stream must have a tier. */
-void tiering_local_changed(struct stream *, int64_t msgs, int64_t bytes, uint64_t seq, slice subject);
-void tiering_local_progress(struct stream *, enum store_rc);
-enum store_rc tiering_last_of(struct stream *, slice subject, bool may_wait, uint64_t *last);
+void tiering_on_local_store_changed(struct stream *, int64_t msgs, int64_t bytes, uint64_t seq,
+                                    slice subject);
+void tiering_on_local_store_progress(struct stream *, enum store_rc);
+enum store_rc tiering_last_seq_of_subject(struct stream *, slice subject, bool may_wait, uint64_t *last);
 bool tiering_has_saved_rollup(const struct stream *, uint64_t seq);
 bool tiering_is_recovering(const struct stream *);
-bool tiering_is_borrowed(const struct stream *);
+bool tiering_awaits_recovery_takeover(const struct stream *);
 /* Writes the member midge_tier of a stream's state, if it has one. */
 void tiering_write(struct stream *, struct codec_json_writer *);
 
@@ -568,7 +568,7 @@ enum store_rc remove_one(struct stream *, uint64_t seq, bool erase, struct js_fa
 /* Takes one step of the oldest purge. Returns true if more work is ready. */
 bool purge_step(struct stream *, size_t budget, int64_t now);
 /* Makes another attempt at each postponed request. */
-void removals_repeat(struct stream *, int64_t now);
+void removals_retry_postponed(struct stream *, int64_t now);
 /* After a rollback, keeps postponed requests from removing new messages that reuse sequences after `last`. */
 void removals_after_rollback(struct stream *, uint64_t last);
 void removals_free(struct stream *);
@@ -630,9 +630,9 @@ void history_undo(struct stream *, uint64_t last);
  * commit. */
 void history_turn(struct stream *);
 /* Takes the ID and the subject of a message that has just been erased out of the history. */
-void history_erase(struct stream *, uint64_t seq);
+void history_forget_erased_message(struct stream *, uint64_t seq);
 /* Returns whether `id` is the last message ID `last`, of which an erase may have left only a digest. */
-bool history_is_last_id(slice last, slice id);
+bool history_matches_last_msg_id(slice last, slice id);
 struct batch_range {
     uint64_t first, last;
     int64_t ts;

@@ -178,19 +178,20 @@ void stream_tier_watch_disk(struct stream *s)
  * give up either this message or the later ones in the tier. */
 enum verdict rule_tier(struct incoming *d)
 {
-    enum store_rc rc = d->s->tier != NULL ? tier_admit(d->s->tier) : STORE_OK;
+    enum store_rc rc = d->s->tier != NULL ? tier_check_publish_admission(d->s->tier) : STORE_OK;
     if (rc == STORE_AGAIN)
         return VERDICT_LATER;
     return rc == STORE_OK ? VERDICT_PASS
                           : refuse_text(d, JS_ERR_STREAM_STORE_FAILED, "the stream " TIER_OUTDATED_TEXT);
 }
 
-void tiering_local_changed(struct stream *s, int64_t msgs, int64_t bytes, uint64_t seq, slice subject)
+void tiering_on_local_store_changed(struct stream *s, int64_t msgs, int64_t bytes, uint64_t seq,
+                                    slice subject)
 {
     tier_local_changed(s->tier, msgs, bytes, seq, subject);
 }
 
-void tiering_local_progress(struct stream *s, enum store_rc rc)
+void tiering_on_local_store_progress(struct stream *s, enum store_rc rc)
 {
     tier_local_progress(s->tier, rc);
 }
@@ -200,7 +201,7 @@ enum store_rc tiering_roll_back(struct stream *s)
     return s->tier != NULL ? tier_roll_back(s->tier) : STORE_OK;
 }
 
-enum store_rc tiering_last_of(struct stream *s, slice subject, bool may_wait, uint64_t *last)
+enum store_rc tiering_last_seq_of_subject(struct stream *s, slice subject, bool may_wait, uint64_t *last)
 {
     return tier_last_of(s->tier, subject, may_wait, last);
 }
@@ -215,7 +216,7 @@ bool tiering_is_recovering(const struct stream *s)
     return tier_store_is_recovering(s->store);
 }
 
-bool tiering_is_borrowed(const struct stream *s)
+bool tiering_awaits_recovery_takeover(const struct stream *s)
 {
     return tier_is_borrowed(s->tier);
 }
@@ -255,7 +256,7 @@ bool stream_prepare_purge(struct stream *s, slice filter, uint64_t *below, uint6
 
 bool stream_await_exact_counts(struct stream *s, stream_done_fn again, void *ctx)
 {
-    if (s->tier == NULL || !tier_is_recounting(s->tier))
+    if (s->tier == NULL || !tier_is_recounting_messages(s->tier))
         return true;
     stream_when_ready(s, again, ctx);
     return false;
@@ -313,7 +314,7 @@ uint64_t stream_tier_first_local(const struct stream *s)
 
 /* ---- monitoring ---- */
 
-uint64_t tiering_folded_subjects(const struct stream *s)
+uint64_t tiering_count_subjects_not_in_state(const struct stream *s)
 {
     return s->tier != NULL ? tier_folded_subjects(s->tier) : 0;
 }

@@ -37,7 +37,7 @@ void stream_tier_set_members(struct stream *, const uint64_t *ids, size_t count)
 bool stream_prepare_purge(struct stream *, slice filter, uint64_t *below, uint64_t *keep,
                           stream_done_fn again, void *ctx);
 bool stream_prepare_remove(struct stream *, uint64_t seq, stream_done_fn again, void *ctx);
-/* Prepares a request for the state of a stream with a tier, which waits briefly for exact counts. */
+/* Returns true if the stream's counts are exact. While a tier recounts, arranges a call of `again`. */
 bool stream_await_exact_counts(struct stream *, stream_done_fn again, void *ctx);
 
 /* For a replica: as the functions of tier.h with the same names. */

@@ -14,7 +14,7 @@ void unmatched_remember_subject(struct unmatched_jobs *u, slice subject)
         if (slice_eq_str(subject, u->subjects[i]))
             return;
     }
-    u->subjects[u->count++] = must_text(subject.ptr, subject.len);
+    u->subjects[u->count++] = must_copy_as_string(subject.ptr, subject.len);
 }
 
 void unmatched_free(struct unmatched_jobs *u)
@@ -23,7 +23,7 @@ void unmatched_free(struct unmatched_jobs *u)
         free(u->subjects[--u->count]);
 }
 
-void unmatched_check_oldest(struct stream *s)
+void unmatched_check_oldest_message(struct stream *s)
 {
     struct consumer_registry *m = &s->consumer_registry;
     struct unmatched_jobs *u = &m->unmatched;
@@ -46,7 +46,7 @@ void unmatched_check_oldest(struct stream *s)
 }
 
 /* Forgets the subjects that have a consumer or no jobs by now, and fills in the jobs of the others. */
-static void count_jobs(struct stream *s, uint64_t jobs[UNMATCHED_SUBJECTS])
+static void prune_subjects_and_count_messages(struct stream *s, uint64_t jobs[UNMATCHED_SUBJECTS])
 {
     struct unmatched_jobs *u = &s->consumer_registry.unmatched;
     size_t kept = 0;
@@ -64,16 +64,17 @@ static void count_jobs(struct stream *s, uint64_t jobs[UNMATCHED_SUBJECTS])
     u->count = kept;
 }
 
-void stream_each_unmatched(struct stream *s, void (*fn)(void *ctx, slice subject, uint64_t jobs), void *ctx)
+void stream_each_subject_without_consumer(struct stream *s,
+                                          void (*fn)(void *ctx, slice subject, uint64_t jobs), void *ctx)
 {
     struct unmatched_jobs *u = &s->consumer_registry.unmatched;
     uint64_t jobs[UNMATCHED_SUBJECTS];
     if (s->config.retention != RETENTION_WORKQUEUE || stream_has_unopened(s))
         return;
     if (u->count == UNMATCHED_SUBJECTS) /* This may make room for the oldest job's subject. */
-        count_jobs(s, jobs);
-    unmatched_check_oldest(s);
-    count_jobs(s, jobs);
+        prune_subjects_and_count_messages(s, jobs);
+    unmatched_check_oldest_message(s);
+    prune_subjects_and_count_messages(s, jobs);
     for (size_t i = 0; i < u->count; i++)
         fn(ctx, slice_str(u->subjects[i]), jobs[i]);
 }

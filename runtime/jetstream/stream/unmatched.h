@@ -26,10 +26,11 @@ struct stream;
 /* Remembers the subject of a job without a consumer, if there is room. */
 void unmatched_remember_subject(struct unmatched_jobs *, slice subject);
 /* Checks the oldest job. Call it again after the store's read if that sets `is_reading`. */
-void unmatched_check_oldest(struct stream *);
+void unmatched_check_oldest_message(struct stream *);
 void unmatched_free(struct unmatched_jobs *);
 /* Calls `fn` with up to UNMATCHED_SUBJECTS subjects that have jobs and no consumer, and with the number of
  * those jobs. */
-void stream_each_unmatched(struct stream *, void (*fn)(void *ctx, slice subject, uint64_t jobs), void *ctx);
+void stream_each_subject_without_consumer(struct stream *,
+                                          void (*fn)(void *ctx, slice subject, uint64_t jobs), void *ctx);
 
 #endif

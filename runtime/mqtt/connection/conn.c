@@ -169,7 +169,7 @@ static size_t on_bytes(struct client *c, slice all)
         }
         if (rc == CODEC_EVENT && ev.type == CODEC_MQTT_PUBLISH &&
             (is_partial_publish(before) || mqtt_wait_for_subscribers(c, &ev.publish) ||
-             mqtt_wait_for_stored(c, &ev.publish) || mqtt_wait_for_peers(c, &ev.publish) ||
+             mqtt_wait_for_stored(c, &ev.publish) || mqtt_pause_for_response_topic_check(c, &ev.publish) ||
              !client_within_rate(c, (uint32_t)(ev.publish.properties.len + ev.publish.size)))) {
             m->parser = parser; /* The packet is parsed again later, from its beginning. */
             in = before;

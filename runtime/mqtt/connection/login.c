@@ -196,7 +196,7 @@ static void retry_login(struct mqtt_session *s, mqtt_step *from)
     mqtt_session_after(s, NS_PER_SECOND / 100 * (LOGIN_TRIES - s->tries), from);
 }
 
-/* A record under the session's former name must go, or it would bring the session back after it has ended. */
+/* The session's record under an earlier domain is deleted, or it would revive the session after its end. */
 static void on_former_record_deleted(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
     char why[MQTT_ERROR_MAX];
@@ -205,7 +205,7 @@ static void on_former_record_deleted(struct mqtt_session *s, void *, struct mqtt
                    mqtt_error_text(&answer->error, why));
 }
 
-static void delete_former_record(struct mqtt_session *s)
+static void delete_record_from_former_domain(struct mqtt_session *s)
 {
     char body[MQTT_NAME];
     const struct mqtt_request q = {.kind = "MD",
@@ -223,7 +223,7 @@ static void convert(struct mqtt_session *s)
         return;
     }
     if (s->former_seq != 0)
-        delete_former_record(s);
+        delete_record_from_former_domain(s);
     mqtt_reaper_note_record(s->account->reaper, slice_str(s->hash), false);
     mqtt_will_settle(s);
     mqtt_session_convert(s, check_consumers);
@@ -233,7 +233,8 @@ static void save_record(struct mqtt_session *s)
 {
     const struct mqtt *m = mqtt_of(s->client);
     int64_t now = mqtt_wall_ns(m->host);
-    if (m->will != NULL && mqtt_awaits_peers(s->client, m->will->subject, m->will->properties)) {
+    if (m->will != NULL &&
+        mqtt_response_topic_check_awaits_peer(s->client, m->will->subject, m->will->properties)) {
         mqtt_session_after(s, MQTT_VERDICT_POLL, save_record);
         return;
     }
@@ -245,7 +246,7 @@ static void save_record(struct mqtt_session *s)
         .created = s->present && s->lifecycle.created != 0 ? s->lifecycle.created : now,
         .connected = now,
         .silence = m->host->alone ? 0 : m->keep_alive};
-    if (s->abandoned || !mqtt_record_owner(s->client, &s->lifecycle)) {
+    if (s->abandoned || !mqtt_set_session_owner_digests(s->client, &s->lifecycle)) {
         refuse_record(s, MQTT_UNAVAILABLE,
                       s->abandoned ? "ending the previous session failed" : "out of memory");
         return;
@@ -292,14 +293,14 @@ static void resume_or_discard_session(struct mqtt_session *s)
         s->will = NULL;
     }
     s->took_over |= s->will != NULL;
-    if (mqtt_will_is_of_other_site(s))
-        mqtt_will_request_check(s);
+    if (mqtt_will_needs_remote_login_check(s))
+        mqtt_will_request_remote_login_check(s);
     mqtt_session_then(s, save_record);
 }
 
 /* Returns whether the response has a record that the client may take. Otherwise refuses the login, unless
  * there is no record. */
-static bool may_take_record(struct mqtt_session *s, struct mqtt_js_response *answer)
+static bool may_client_resume_session_record(struct mqtt_session *s, struct mqtt_js_response *answer)
 {
     char text[2 * MQTT_ERROR_MAX], why[MQTT_ERROR_MAX];
     if (answer->outcome == MQTT_ABSENT || s->closed)
@@ -309,7 +310,7 @@ static bool may_take_record(struct mqtt_session *s, struct mqtt_js_response *ans
         refuse_record(s, MQTT_UNAVAILABLE, text);
         return false;
     }
-    const char *refusal = mqtt_record_refusal(s->client, answer->message.data);
+    const char *refusal = mqtt_session_takeover_refusal_reason(s->client, answer->message.data);
     if (refusal != NULL)
         refuse_record(s, strcmp(refusal, MQTT_FOREIGN_ID) == 0 ? MQTT_BAD_CLIENT_ID : MQTT_UNAVAILABLE,
                       refusal);
@@ -319,7 +320,7 @@ static bool may_take_record(struct mqtt_session *s, struct mqtt_js_response *ans
 static void on_record(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
     char text[2 * MQTT_ERROR_MAX];
-    if (!may_take_record(s, answer))
+    if (!may_client_resume_session_record(s, answer))
         return;
     const char *wrong = mqtt_record_read(s, answer->message.data);
     s->present = true;
@@ -333,20 +334,22 @@ static void on_record(struct mqtt_session *s, void *, struct mqtt_js_response *a
     }
 }
 
-static void on_former_record(struct mqtt_session *s, void *is_last, struct mqtt_js_response *answer);
+static void on_former_domain_record_loaded(struct mqtt_session *s, void *is_last,
+                                           struct mqtt_js_response *answer);
 
 /* Requests the session's record from before a domain change: under no domain, or with `is_last` under any. */
-static void load_former_record(struct mqtt_session *s, bool is_last)
+static void load_record_from_former_domain(struct mqtt_session *s, bool is_last)
 {
     char room[MQTT_RECORD_GET];
-    const struct mqtt_request q = mqtt_former_record_get(s->hash, is_last, room);
-    mqtt_session_request(s, &q, on_former_record, is_last ? s : NULL);
+    const struct mqtt_request q = mqtt_former_domain_record_request(s->hash, is_last, room);
+    mqtt_session_request(s, &q, on_former_domain_record_loaded, is_last ? s : NULL);
 }
 
-static void on_former_record(struct mqtt_session *s, void *is_last, struct mqtt_js_response *answer)
+static void on_former_domain_record_loaded(struct mqtt_session *s, void *is_last,
+                                           struct mqtt_js_response *answer)
 {
     if (answer->outcome == MQTT_ABSENT && is_last == NULL && !s->closed) {
-        load_former_record(s, true);
+        load_record_from_former_domain(s, true);
         return;
     }
     on_record(s, NULL, answer);
@@ -354,10 +357,11 @@ static void on_former_record(struct mqtt_session *s, void *is_last, struct mqtt_
     s->seq = 0;
 }
 
-static void on_own_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_current_session_record_loaded(struct mqtt_session *s, void *ctx,
+                                             struct mqtt_js_response *answer)
 {
     if (answer->outcome == MQTT_ABSENT && s->account->may_have_other_names && !s->closed)
-        load_former_record(s, s->account->token[0] == '\0');
+        load_record_from_former_domain(s, s->account->token[0] == '\0');
     else
         on_record(s, ctx, answer);
 }
@@ -365,7 +369,7 @@ static void on_own_record(struct mqtt_session *s, void *ctx, struct mqtt_js_resp
 static void load_record(struct mqtt_session *s)
 {
     s->former_seq = 0;
-    mqtt_session_load(s, on_own_record, NULL);
+    mqtt_session_load(s, on_current_session_record_loaded, NULL);
     mqtt_session_then(s, resume_or_discard_session);
 }
 
@@ -388,12 +392,12 @@ static void on_contested_record(struct mqtt_session *s, void *, struct mqtt_js_r
 
 static void on_record_of_open_session(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
-    s->may_evict = answer->outcome == MQTT_ABSENT || may_take_record(s, answer);
+    s->may_evict = answer->outcome == MQTT_ABSENT || may_client_resume_session_record(s, answer);
     if (s->may_evict)
         mqtt_session_then(s, claim);
 }
 
-/* A user with subscribe lists closes the client ID's other connection only if the record allows that. */
+/* A user with subscribe permissions evicts this client ID's other connection only if the record allows it. */
 static void claim(struct mqtt_session *s)
 {
     const bool evicts = s->may_evict || read_rules_of(s->client->principal.perms).len == 0;

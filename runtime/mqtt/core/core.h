@@ -154,7 +154,7 @@ static inline int64_t mqtt_backoff(int64_t waited)
 /* The shortest pause before a refused request is repeated. mqtt_backoff is added to it. */
 #define MQTT_REFUSAL_PAUSE (NS_PER_SECOND / 100)
 /* Returns why a request or a pause could not be started. */
-static inline const char *mqtt_why_unsent(const struct net_loop *l)
+static inline const char *mqtt_request_failure_reason(const struct net_loop *l)
 {
     return l->stopping ? "server shutdown" : "out of memory";
 }
@@ -217,7 +217,7 @@ struct mqtt_js_response {
         } queues;
         bool has_queues;
     } state;                              /* of a stream */
-    uint64_t ticket, link, store, newest; /* of a queue: mqtt/queues/wire.h */
+    uint64_t ticket, link, store, newest; /* from a session queue's reply; see mqtt/queues/wire.h */
     struct codec_json_ints positions;
     bool has_delivered, has_ack_floor, has_state;
     bool did_create, success, duplicate;
@@ -348,8 +348,8 @@ struct mqtt_account {
         int64_t next_at, pause; /* `next_at` is INT64_MAX during an attempt. */
     } raising;
     bool sweeping; /* [first loop] The sweep of orphans.c is running. */
-    /* [first loop] The sweeps of upkeep/releases.c: the sequence of $MQTT_msgs up to which they have covered
-     * the message IDs, and the time of the next one, which is INT64_MAX while one is running. */
+    /* [first loop] The progress of upkeep/releases.c: the last sequence of $MQTT_msgs whose message ID it has
+     * checked, and the time of its next check, which is INT64_MAX during a check. */
     struct {
         uint64_t covered;
         int64_t next_at;
@@ -404,8 +404,8 @@ struct mqtt_events {
     /* [first loop] The list of the filters in use has been reset, so the sessions must register their filters
      * again. */
     void (*wants_renewed)(struct mqtt_account *);
-    /* [first loop] The account has its own streams, and they are in a cluster or exchange messages with other
-     * domains. */
+    /* [first loop] Called if the account has its own MQTT streams, and those are clustered or exchange
+     * messages with other domains. */
     void (*needs_relay)(struct mqtt_account *, struct net_loop *);
 };
 
@@ -499,7 +499,7 @@ struct mqtt_will {
     uint32_t delay; /* the will delay in seconds */
     /* The login sets `configured`, `user` and `login`. */
     bool configured; /* The will's user is defined in the configuration. */
-    /* The reply to mqtt_will_request_check. It is not stored. */
+    /* The reply to mqtt_will_request_remote_login_check. It is not stored. */
     enum mqtt_site_verdict { MQTT_SITE_SILENT, MQTT_SITE_ALLOWS, MQTT_SITE_REFUSES } site_verdict;
     char *user;
     slice login; /* The serialized login of the will's user (client/login_record.h). */
@@ -560,7 +560,7 @@ struct mqtt {
         struct mqtt_capture_lane *lanes;
         uint64_t publisher, count; /* a random ID, or 0 before the first message; the message count */
         size_t bytes;
-        uint64_t accepted; /* a bit, chosen by its key, for each stream that has accepted a message */
+        uint64_t accepted; /* a bitmap, indexed by hash, of the streams that have accepted a message */
         struct mqtt_capture_trial *trial; /* or NULL */
     } captures;
     uint32_t ack_count;

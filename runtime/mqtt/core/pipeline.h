@@ -37,16 +37,17 @@ struct mqtt_pipeline {
 };
 
 /* Returns an empty pipeline. Gives the publisher a random ID if it has none yet. */
-static inline struct mqtt_pipeline mqtt_pipeline_of(struct mqtt_account *a, struct net_loop *l,
-                                                    uint64_t *publisher)
+static inline struct mqtt_pipeline mqtt_make_pipeline(struct mqtt_account *a, struct net_loop *l,
+                                                      uint64_t *publisher)
 {
     if (*publisher == 0)
         env_random(l->env, publisher, sizeof *publisher);
     return (struct mqtt_pipeline){.account = a, .loop = l, .progress_at = l->now, .tried_at = l->now};
 }
 
-/* Takes over the reference to `m`. `owner_size` is that of the owner's struct. */
-static inline struct mqtt_piped mqtt_piped_of(struct mqtt_message *m, uint32_t number, size_t owner_size)
+/* Returns a pipeline entry that takes over the reference to `m`. `owner_size` is the outer struct's size. */
+static inline struct mqtt_piped mqtt_make_pipeline_entry(struct mqtt_message *m, uint32_t number,
+                                                         size_t owner_size)
 {
     return (struct mqtt_piped){
         .message = m, .size = owner_size + m->subject.len + mqtt_message_size(m), .number = number};

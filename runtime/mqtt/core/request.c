@@ -318,8 +318,8 @@ static slice domain_of(slice ack)
 
 /* Returns true for a reply from the stream of another domain, which must be ignored. The subjects of stored
  * messages name no domain, so the streams beyond a leaf link reply too. An error reply names no domain, so it
- * is classified by whether it came over a leaf link. The refusal that "MM" awaits begins like a PubAck.
- * That of a Go server or an earlier release does not, and always counts, because no other may come. */
+ * is classified by whether it came over a leaf link. A request of kind "MM" expects a refusal that names the
+ * domain. Go servers and earlier releases name none, so their refusal is always accepted. */
 static bool is_from_other_store(const struct mqtt_pending_request *call, const struct came *k)
 {
     struct mqtt_account *a = call->account;
@@ -327,7 +327,7 @@ static bool is_from_other_store(const struct mqtt_pending_request *call, const s
     if (a->host->alone)
         return false;
     if (!is_kind(call, "SP") && !is_kind(call, "MS") &&
-        !is_kind(call, "MM")) /* The writes of held_ack.h ("MM") go to this server's domain. */
+        !is_kind(call, "MM")) /* "MH" and "MC" (held_ack.h) are writes to this server's domain. */
         return k->over_leaf && (is_kind(call, "MH") || is_kind(call, "MC")) &&
                (!slice_starts(ack, SLICE_LIT("{\"stream\"")) ||
                 !slice_eq(domain_of(ack), client_settings(a->host->clients)->info.domain));

@@ -4,9 +4,9 @@
 
 /* ---- offers ---- */
 
-/* Returns the subscription by which a server offers the group's bridge, or NULL. A leaf connection
- * accepts an offer only from a part of this side's JetStream. */
-static const struct sub *bridge_offer_of(const struct sublist_group *g, slice subject)
+/* Returns the subscription by which a server offers the bridge that this queue group names, or NULL. Leaf
+ * connections accept such subscriptions only from servers that share this side's JetStream. */
+static const struct sub *find_subscription_offering_bridge(const struct sublist_group *g, slice subject)
 {
     for (uint32_t i = 0; g->queue.len >= MQTT_BRIDGE_NAME + MQTT_NAME_HASH && i < g->count; i++) {
         const struct sub *s = g->members[i];
@@ -38,7 +38,7 @@ static struct mqtt_bridge find_bridge(struct delivery *d, struct account *a, con
     snprintf(subject, sizeof subject, MQTT_BRIDGES "%.8s", own);
     const struct sublist_result *r = delivery_match(d, a, slice_str(subject));
     for (uint32_t i = 0; i < r->group_count; i++) {
-        const struct sub *offer = bridge_offer_of(&r->groups[i], slice_str(subject));
+        const struct sub *offer = find_subscription_offering_bridge(&r->groups[i], slice_str(subject));
         if (offer == NULL)
             continue;
         struct mqtt_bridge b = {.is_local = delivery_kind(offer) == DELIVERY_SERVICE};
@@ -54,8 +54,8 @@ static struct mqtt_bridge find_bridge(struct delivery *d, struct account *a, con
     return best;
 }
 
-struct mqtt_bridge mqtt_bridge_to(struct delivery *d, struct account *a, const char own[MQTT_NAME_HASH],
-                                  const char hub[MQTT_NAME_HASH])
+struct mqtt_bridge mqtt_choose_bridge_to_hub(struct delivery *d, struct account *a,
+                                             const char own[MQTT_NAME_HASH], const char hub[MQTT_NAME_HASH])
 {
     return find_bridge(d, a, own, hub, false);
 }
@@ -76,7 +76,7 @@ static slice direction_token(enum mqtt_bridge_way way)
 }
 
 /* Returns the length of "$MQTT.<kind>.", or 0 if the subject does not begin like that. */
-static size_t head_length(slice subject)
+static size_t mqtt_kind_prefix_length(slice subject)
 {
     const slice prefix = SLICE_LIT("$MQTT.");
     const uint8_t *dot = slice_starts(subject, prefix)
@@ -88,7 +88,7 @@ static size_t head_length(slice subject)
 slice mqtt_bridge_wrap(slice subject, enum mqtt_bridge_way way, const char name[MQTT_BRIDGE_NAME],
                        char out[MQTT_BRIDGE_SUBJECT_MAX])
 {
-    const size_t head = head_length(subject);
+    const size_t head = mqtt_kind_prefix_length(subject);
     struct codec_out text = codec_out_on(out, MQTT_BRIDGE_SUBJECT_MAX);
     codec_out_put(&text, slice_first(subject, head));
     codec_out_put(&text, direction_token(way));
@@ -98,9 +98,9 @@ slice mqtt_bridge_wrap(slice subject, enum mqtt_bridge_way way, const char name[
     return head > 0 && codec_out_ok(&text) ? codec_out_slice(&text) : SLICE_EMPTY;
 }
 
-slice mqtt_bridge_of(slice subject, enum mqtt_bridge_way way)
+slice mqtt_bridge_name_in_subject(slice subject, enum mqtt_bridge_way way)
 {
-    const size_t head = head_length(subject);
+    const size_t head = mqtt_kind_prefix_length(subject);
     const slice rest = slice_from(subject, head + direction_token(way).len);
     const bool is_wrapped = head > 0 && subject.len <= MQTT_BRIDGE_SUBJECT_MAX &&
                             slice_starts(slice_from(subject, head), direction_token(way)) &&
@@ -110,16 +110,16 @@ slice mqtt_bridge_of(slice subject, enum mqtt_bridge_way way)
 
 slice mqtt_bridge_unwrap(slice subject, enum mqtt_bridge_way way, char out[MQTT_BRIDGE_SUBJECT_MAX])
 {
-    const size_t head = head_length(subject);
+    const size_t head = mqtt_kind_prefix_length(subject);
     struct codec_out text = codec_out_on(out, MQTT_BRIDGE_SUBJECT_MAX);
-    if (mqtt_bridge_of(subject, way).len == 0)
+    if (mqtt_bridge_name_in_subject(subject, way).len == 0)
         return SLICE_EMPTY;
     codec_out_put(&text, slice_first(subject, head));
     codec_out_put(&text, slice_from(subject, head + direction_token(way).len + MQTT_BRIDGE_NAME + 1));
     return codec_out_slice(&text);
 }
 
-/* The last token of a follower's reply subject is the target that it follows, which may be an alias. */
+/* The last token of a follower's reply subject names the followed domain, perhaps by an alias. */
 slice mqtt_queue_request_domain(slice subject, slice reply)
 {
     const slice address = SLICE_LIT("$MQTT.queues.");

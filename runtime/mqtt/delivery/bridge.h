@@ -48,8 +48,8 @@ struct mqtt_bridge {
 
 /* Returns the bridge to use for the hub with this hash: a local one, or else that with the lowest name. `own`
  * is the hash of this side's domain. */
-struct mqtt_bridge mqtt_bridge_to(struct delivery *d, struct account *a, const char own[MQTT_NAME_HASH],
-                                  const char hub[MQTT_NAME_HASH]);
+struct mqtt_bridge mqtt_choose_bridge_to_hub(struct delivery *d, struct account *a,
+                                             const char own[MQTT_NAME_HASH], const char hub[MQTT_NAME_HASH]);
 /* Replaces `hub` by the next higher hash that a bridge leads to. Returns false if there is none. */
 bool mqtt_bridge_next_hub(struct delivery *d, struct account *a, const char own[MQTT_NAME_HASH],
                           char hub[MQTT_NAME_HASH]);
@@ -59,7 +59,7 @@ bool mqtt_bridge_next_hub(struct delivery *d, struct account *a, const char own[
 slice mqtt_bridge_wrap(slice subject, enum mqtt_bridge_way, const char name[MQTT_BRIDGE_NAME],
                        char out[MQTT_BRIDGE_SUBJECT_MAX]);
 /* Returns the name of the bridge that forwards the subject in this direction, or an empty slice. */
-slice mqtt_bridge_of(slice subject, enum mqtt_bridge_way);
+slice mqtt_bridge_name_in_subject(slice subject, enum mqtt_bridge_way);
 /* Reverses mqtt_bridge_wrap. Returns an empty slice if no bridge forwards the subject in this direction. */
 slice mqtt_bridge_unwrap(slice subject, enum mqtt_bridge_way, char out[MQTT_BRIDGE_SUBJECT_MAX]);
 

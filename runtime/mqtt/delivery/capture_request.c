@@ -7,7 +7,7 @@
 
 enum { KIND_AT = sizeof "$MQTT.JSA.12345678." - 1, ID_AT = KIND_AT + sizeof "C0." - 1 };
 
-bool mqtt_capture_read(slice reply, slice *id)
+bool mqtt_capture_parse_reply_subject(slice reply, slice *id)
 {
     if (reply.len <= ID_AT + MQTT_CAPTURE_ID || reply.ptr[KIND_AT] != 'C' || !slice_starts(reply, PREFIX) ||
         reply.ptr[KIND_AT + 1] < MQTT_ATTEMPT_FIRST || reply.ptr[KIND_AT + 1] > MQTT_ATTEMPT_REPEAT)
@@ -16,12 +16,12 @@ bool mqtt_capture_read(slice reply, slice *id)
     return true;
 }
 
-/* A NATS client cannot use this to forge a reply subject, because its headers announce a stored copy only on
- * MQTT's own subjects. */
+/* A NATS client cannot forge a reply subject this way, because the server accepts a client's claim of a
+ * stored copy only on MQTT's own subjects. */
 void mqtt_capture_receive(struct origin *from, struct message *m, struct mqtt_capture *room)
 {
     slice id, topic;
-    if (!mqtt_capture_read(m->reply, &id) || slice_starts(m->subject, SLICE_LIT("$MQTT.")))
+    if (!mqtt_capture_parse_reply_subject(m->reply, &id) || slice_starts(m->subject, SLICE_LIT("$MQTT.")))
         return;
     const uint8_t attempt = m->reply.ptr[KIND_AT + 1];
     *room = (struct mqtt_capture){.reply = m->reply, .is_repeat = attempt == MQTT_ATTEMPT_REPEAT};
@@ -33,7 +33,8 @@ void mqtt_capture_receive(struct origin *from, struct message *m, struct mqtt_ca
         m->reply = topic;
 }
 
-static bool may_lead_to_stream(struct delivery *d, const struct origin *from, const struct delivery_peer *to)
+static bool may_peer_reach_capturing_stream(struct delivery *d, const struct origin *from,
+                                            const struct delivery_peer *to)
 {
     if (from->imported || to->behind != NULL)
         return false;
@@ -45,7 +46,7 @@ bool mqtt_capture_send(struct delivery *d, struct origin *from, struct account *
                        const struct delivery_frame *to, struct message *m)
 {
     const struct delivery_ops *ops = d->ops[to->peer->kind];
-    if (!may_lead_to_stream(d, from, to->peer))
+    if (!may_peer_reach_capturing_stream(d, from, to->peer))
         return !from->capture->is_repeat && ops->send(d, from, a, to, m);
     const slice reply = m->reply, mapped_reply = m->mapped_reply;
     m->reply = from->capture->reply;

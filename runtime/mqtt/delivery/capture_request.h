@@ -27,12 +27,12 @@ enum mqtt_attempt {
 enum { MQTT_CAPTURE_ID = 16 /* characters */ };
 
 /* Returns whether the reply subject requests the PubAck of an MQTT publish. Sets *id, which may be empty. */
-bool mqtt_capture_read(slice reply, slice *id);
+bool mqtt_capture_parse_reply_subject(slice reply, slice *id);
 
-/* Implements the hook `receive`. */
+/* Implements mqtt_hooks.delivery.receive (mqtt/hooks.h). */
 void mqtt_capture_receive(struct origin *from, struct message *m, struct mqtt_capture *room);
 
-/* Does what the peer's `send` does, for a message with from->capture. */
+/* Sends a message to a peer server, with from->capture's PubAck request as its reply subject if needed. */
 bool mqtt_capture_send(struct delivery *d, struct origin *from, struct account *a,
                        const struct delivery_frame *to, struct message *m);
 

@@ -26,8 +26,8 @@ static bool matches_stored(slice pattern, slice subject)
     return pattern.len > 0 && codec_subject_matches(pattern, subject);
 }
 
-bool mqtt_copy_crosses_stream(struct delivery *d, const struct account *importer,
-                              const struct stream_import *by, slice subject, slice local)
+bool mqtt_copy_crosses_stream_import(struct delivery *d, const struct account *importer,
+                                     const struct stream_import *by, slice subject, slice local)
 {
     const struct share *share = account_share(importer);
     for (size_t i = 0; share != NULL && i < share->stream_count; i++) {
@@ -39,21 +39,22 @@ bool mqtt_copy_crosses_stream(struct delivery *d, const struct account *importer
     return mqtt_forwards_to_account(d, by->exporter, importer);
 }
 
-/* While the responder's stream has no leader, it has no marker but keeps its forwarding queue. */
-static bool response_has_copy(struct delivery *d, const struct crossing *way, const struct message *m)
+/* A responder's $MQTT_msgs without a leader has no marker subscription, but keeps its forwarding queue. */
+static bool ensure_response_has_stored_copy(struct delivery *d, const struct crossing *way,
+                                            const struct message *m)
 {
     struct account *responder = way->from != NULL ? way->from->account : NULL;
     if (responder != NULL && import_encrypted_reply_token(way->before).len > 0 &&
         (mqtt_forwards_to_account(d, responder, way->to) || !mqtt_store_has_leader(d, responder)))
         return true;
-    return mqtt_relay_live(d, way->to, m, SLICE_EMPTY, false);
+    return mqtt_relay_copy_of_live_message(d, way->to, m, SLICE_EMPTY, false);
 }
 
-bool mqtt_copy_crosses_service(struct delivery *d, const struct crossing *way, slice unmapped,
-                               const struct message *m)
+bool mqtt_copy_crosses_service_import(struct delivery *d, const struct crossing *way, slice unmapped,
+                                      const struct message *m)
 {
     if (way->import == NULL)
-        return response_has_copy(d, way, m);
+        return ensure_response_has_stored_copy(d, way, m);
     const struct share *importer = way->import->importer;
     if (mqtt_forwards_to_account(d, importer->account, way->to))
         return true;
@@ -87,7 +88,7 @@ static bool is_from_store(const struct message *m)
     return m->shown.len > 0 || slice_starts(m->subject, SLICE_LIT("$MQTT."));
 }
 
-/* The headers that leave announce a stored copy only if there is one. */
+/* The outgoing headers announce a stored copy only if the message has one. */
 bool mqtt_copy_send(struct delivery *d, struct origin *from, struct account *a,
                     const struct delivery_frame *to, struct message *m)
 {

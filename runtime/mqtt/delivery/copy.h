@@ -23,9 +23,9 @@ bool mqtt_copy_follows_mapping(const struct share *share, slice before, slice af
 
 bool mqtt_copy_send(struct delivery *, struct origin *from, struct account *, const struct delivery_frame *to,
                     struct message *);
-bool mqtt_copy_crosses_stream(struct delivery *, const struct account *importer, const struct stream_import *,
-                              slice subject, slice local);
-bool mqtt_copy_crosses_service(struct delivery *, const struct crossing *, slice unmapped,
-                               const struct message *);
+bool mqtt_copy_crosses_stream_import(struct delivery *, const struct account *importer,
+                                     const struct stream_import *, slice subject, slice local);
+bool mqtt_copy_crosses_service_import(struct delivery *, const struct crossing *, slice unmapped,
+                                      const struct message *);
 
 #endif

@@ -103,7 +103,7 @@ bool mqtt_is_relay_hook(const struct sub *sub)
     return delivery_kind(sub) == DELIVERY_SERVICE && slice_eq(sub_sid(sub), RELAY_SID);
 }
 
-static struct mqtt_relay_hook *find_hook(const struct sublist_result *r)
+static struct mqtt_relay_hook *find_relay_hook_in_matches(const struct sublist_result *r)
 {
     for (uint32_t i = 0; i < r->plain_count; i++) {
         if (mqtt_is_relay_hook(r->plain[i]))
@@ -117,25 +117,26 @@ char *mqtt_relay_offer(struct delivery *d, const struct origin *from, struct acc
 {
     if (!slice_starts(m->subject, SLICE_LIT("$MQTT.msgs.")) || d->trace != NULL)
         return NULL;
-    struct mqtt_relay_hook *hook = find_hook(delivery_match(d, a, m->subject));
+    struct mqtt_relay_hook *hook = find_relay_hook_in_matches(delivery_match(d, a, m->subject));
     return hook != NULL ? hook->offer(hook, from, subject, m) : NULL;
 }
 
-static struct mqtt_relay_hook *find_any_hook(struct delivery *d, struct account *a)
+static struct mqtt_relay_hook *find_account_relay_hook(struct delivery *d, struct account *a)
 {
-    struct mqtt_relay_hook *hook = find_hook(delivery_match_inside(d, a, SLICE_LIT("$MQTT.msgs._")));
-    return hook != NULL ? hook : find_hook(delivery_match_inside(d, a, LONE_RELAY));
+    struct mqtt_relay_hook *hook =
+        find_relay_hook_in_matches(delivery_match_nested(d, a, SLICE_LIT("$MQTT.msgs._")));
+    return hook != NULL ? hook : find_relay_hook_in_matches(delivery_match_nested(d, a, LONE_RELAY));
 }
 
 bool mqtt_relay_exists(struct delivery *d, struct account *a)
 {
-    return find_any_hook(d, a) != NULL;
+    return find_account_relay_hook(d, a) != NULL;
 }
 
 bool mqtt_relay_write(struct delivery *d, struct account *a, const struct message *m,
                       struct mqtt_held_ack *held)
 {
-    struct mqtt_relay_hook *hook = find_any_hook(d, a);
+    struct mqtt_relay_hook *hook = find_account_relay_hook(d, a);
     const struct delivery_ops *ops = d->host->ops[DELIVERY_MQTT];
     struct mqtt_relay_copy copy = {*m, held};
     if (hook != NULL)

@@ -12,7 +12,7 @@
 enum { ORDER_FROM_END = 33 + 23, STORE_AT = 24, STORE_LETTERS = 8 };
 
 /* Returns the encoded struct queue_order in a reply subject, or an empty slice. */
-static slice order_of(slice reply)
+static slice queue_order_token_in_reply(slice reply)
 {
     const slice before = SLICE_LIT(".MS.");
     const bool is_ordered = reply.len >= ORDER_FROM_END + before.len &&
@@ -20,15 +20,15 @@ static slice order_of(slice reply)
     return is_ordered ? slice_from(reply, reply.len - ORDER_FROM_END) : SLICE_EMPTY;
 }
 
-slice mqtt_write_id(slice reply)
+slice mqtt_write_id_from_reply(slice reply)
 {
-    return slice_first(order_of(reply), STORE_AT);
+    return slice_first(queue_order_token_in_reply(reply), STORE_AT);
 }
 
 slice mqtt_marker_subject(enum mqtt_target kind, const char hash[MQTT_NAME_HASH], slice reply,
                           char out[MQTT_MARKER_MAX])
 {
-    const slice order = order_of(reply);
+    const slice order = queue_order_token_in_reply(reply);
     struct codec_out subject = codec_out_on(out, MQTT_MARKER_MAX);
     codec_out_put(&subject, SLICE_LIT(MQTT_FORWARDED));
     codec_out_byte(&subject, (char)kind);
@@ -38,14 +38,14 @@ slice mqtt_marker_subject(enum mqtt_target kind, const char hash[MQTT_NAME_HASH]
     return codec_out_slice(&subject);
 }
 
-/* A leaf connection accepts the marker of a domain only from a part of this side's JetStream. */
-bool mqtt_has_marker(struct delivery *d, struct account *a, enum mqtt_target kind,
-                     const char hash[MQTT_NAME_HASH], slice reply)
+/* Leaf connections accept a domain's marker subscription only from servers in this side's JetStream. */
+bool mqtt_has_marker_subscription(struct delivery *d, struct account *a, enum mqtt_target kind,
+                                  const char hash[MQTT_NAME_HASH], slice reply)
 {
     char room[MQTT_MARKER_MAX];
     const slice marker = mqtt_marker_subject(kind, hash, reply, room);
     bool found = false;
-    const struct sublist_result *r = delivery_match_inside(d, a, marker);
+    const struct sublist_result *r = delivery_match_nested(d, a, marker);
     for (uint32_t i = 0; !found && i < r->plain_count; i++) {
         const struct sub *s = r->plain[i];
         found = delivery_kind(s) >= DELIVERY_SERVICE && slice_eq(sub_subject(s), marker);
@@ -57,7 +57,7 @@ bool mqtt_forwards_to_account(struct delivery *d, struct account *from, const st
 {
     char hash[MQTT_NAME_HASH];
     hash_name8(to->name, hash);
-    return mqtt_has_marker(d, from, MQTT_TARGET_ACCOUNT, hash, SLICE_EMPTY);
+    return mqtt_has_marker_subscription(d, from, MQTT_TARGET_ACCOUNT, hash, SLICE_EMPTY);
 }
 
 void mqtt_site_hash(slice site, char out[MQTT_NAME_HASH])
@@ -82,7 +82,7 @@ static bool is_header_kept(slice name, unsigned keeps)
     return (keeps & MQTT_KEEPS_REPLY) || !slice_eq_str(name, "Nmqtt-Reply");
 }
 
-void mqtt_put_copy_lines(slice hdr, unsigned keeps, struct byte_buf *out)
+void mqtt_put_inherited_header_lines(slice hdr, unsigned keeps, struct byte_buf *out)
 {
     slice value;
     const bool is_qos2 = codec_headers_get_unchecked(hdr, SLICE_LIT("Nmqtt-Pub"), &value) &&
@@ -100,10 +100,10 @@ void mqtt_put_copy_lines(slice hdr, unsigned keeps, struct byte_buf *out)
 
 enum { COUNTS_RELAY = 1, COUNTS_PEERS = 2 };
 
-static bool has_listener(struct delivery *d, struct account *a, unsigned counts)
+static bool has_subscriber_for_stored_messages(struct delivery *d, struct account *a, unsigned counts)
 {
     bool found = false;
-    const struct sublist_result *r = delivery_match_inside(d, a, SLICE_LIT("$MQTT.msgs._"));
+    const struct sublist_result *r = delivery_match_nested(d, a, SLICE_LIT("$MQTT.msgs._"));
     for (uint32_t i = 0; !found && i < r->plain_count; i++) {
         const struct sub *s = r->plain[i];
         found = delivery_kind(s) >= DELIVERY_SERVICE && slice_eq_str(sub_subject(s), "$MQTT.msgs.>") &&
@@ -115,17 +115,17 @@ static bool has_listener(struct delivery *d, struct account *a, unsigned counts)
 
 bool mqtt_store_has_leader_or_relay(struct delivery *d, struct account *a)
 {
-    return has_listener(d, a, COUNTS_RELAY | COUNTS_PEERS);
+    return has_subscriber_for_stored_messages(d, a, COUNTS_RELAY | COUNTS_PEERS);
 }
 
 bool mqtt_store_has_leader(struct delivery *d, struct account *a)
 {
-    return has_listener(d, a, COUNTS_PEERS);
+    return has_subscriber_for_stored_messages(d, a, COUNTS_PEERS);
 }
 
 bool mqtt_store_leads_here(struct delivery *d, struct account *a)
 {
-    return has_listener(d, a, 0);
+    return has_subscriber_for_stored_messages(d, a, 0);
 }
 
 static bool publish_relay_copy(struct delivery *d, struct account *a, struct message copy)
@@ -143,7 +143,7 @@ static bool relay(struct delivery *d, struct account *a, const struct message *m
         return false;
     const bool is_direct = !mqtt_relay_exists(d, a) && mqtt_store_has_leader_or_relay(d, a);
     SCOPED_OUT subject = MUST_JOIN(SLICE_LIT("$MQTT.msgs."), m->subject);
-    mqtt_put_copy_lines(m->hdr, 0, &hdr);
+    mqtt_put_inherited_header_lines(m->hdr, 0, &hdr);
     if (m->reply.len > 0 && !mqtt_copy_is_confirmed(m->reply)) {
         buf_slice(&hdr, SLICE_LIT("Nmqtt-Reply:"));
         buf_slice(&hdr, reply_prefix_strip(m->reply));
@@ -161,14 +161,14 @@ static bool relay(struct delivery *d, struct account *a, const struct message *m
     return is_taken;
 }
 
-bool mqtt_relay_live(struct delivery *d, struct account *a, const struct message *m, slice line,
-                     bool tries_once)
+bool mqtt_relay_copy_of_live_message(struct delivery *d, struct account *a, const struct message *m,
+                                     slice line, bool tries_once)
 {
     return relay(d, a, m, line, tries_once, NULL);
 }
 
-bool mqtt_relay_stored(struct delivery *d, struct account *a, const struct message *m, slice line,
-                       struct mqtt_held_ack *held)
+bool mqtt_relay_copy_of_stored_message(struct delivery *d, struct account *a, const struct message *m,
+                                       slice line, struct mqtt_held_ack *held)
 {
     return relay(d, a, m, line, true, held);
 }

@@ -51,16 +51,16 @@ struct mqtt_held_ack; /* defined in mqtt/delivery/edge.h */
 
 enum { MQTT_KEEPS_ID = 1, MQTT_KEEPS_REPLY = 2 };
 /* Appends the headers that a stored copy inherits from the original, without the final empty line. */
-void mqtt_put_copy_lines(slice hdr, unsigned keeps, struct byte_buf *out);
-/* Makes the relay (mqtt/delivery/edge.h) store a copy of a live message, with the extra header `line`. The
- * reply subject becomes the copy's Response Topic. Until the relay has started, the copy goes once to the
- * leader of $MQTT_msgs. Returns whether either took it. If not, `tries_once` still publishes it. */
-bool mqtt_relay_live(struct delivery *d, struct account *a, const struct message *m, slice line,
-                     bool tries_once);
+void mqtt_put_inherited_header_lines(slice hdr, unsigned keeps, struct byte_buf *out);
+/* Makes the relay (mqtt/delivery/edge.h) store a copy of a live message, with the extra header `line` and the
+ * reply subject as its Response Topic. Before the relay has started, the copy is sent once to the leader of
+ * $MQTT_msgs. Returns false if there is neither, but with `tries_once` publishes the copy anyway. */
+bool mqtt_relay_copy_of_live_message(struct delivery *d, struct account *a, const struct message *m,
+                                     slice line, bool tries_once);
 
-/* Like mqtt_relay_live with one try, for the copy of a write whose reply subject is `held->publisher`. */
-bool mqtt_relay_stored(struct delivery *d, struct account *a, const struct message *m, slice line,
-                       struct mqtt_held_ack *held);
+/* Relays a copy of a write to $MQTT_msgs, with one try. `held->publisher` is the write's reply subject. */
+bool mqtt_relay_copy_of_stored_message(struct delivery *d, struct account *a, const struct message *m,
+                                       slice line, struct mqtt_held_ack *held);
 
 /* Returns whether $MQTT_msgs has a leader on this side of the leaf links, or this server a relay to it. */
 bool mqtt_store_has_leader_or_relay(struct delivery *d, struct account *a);
@@ -71,13 +71,13 @@ bool mqtt_store_leads_here(struct delivery *d, struct account *a);
 
 /* Returns the part of a write's reply subject that holds its publisher and number, which every retry repeats.
  * Returns an empty slice if the subject has no such part. */
-slice mqtt_write_id(slice reply);
+slice mqtt_write_id_from_reply(slice reply);
 /* Writes and returns the subject of a marker subscription. `reply` is a write's reply subject, or empty. */
 slice mqtt_marker_subject(enum mqtt_target, const char hash[MQTT_NAME_HASH], slice reply,
                           char out[MQTT_MARKER_MAX]);
 /* Returns whether the account has a subscription on the mqtt_marker_subject of these arguments. */
-bool mqtt_has_marker(struct delivery *d, struct account *a, enum mqtt_target, const char hash[MQTT_NAME_HASH],
-                     slice reply);
+bool mqtt_has_marker_subscription(struct delivery *d, struct account *a, enum mqtt_target,
+                                  const char hash[MQTT_NAME_HASH], slice reply);
 /* Returns whether the $MQTT_msgs of the account `to` reads a forwarding queue of the account `from`. */
 bool mqtt_forwards_to_account(struct delivery *d, struct account *from, const struct account *to);
 

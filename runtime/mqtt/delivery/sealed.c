@@ -25,8 +25,9 @@ enum {
 };
 static_assert(SEALED_KEY == crypto_aead_chacha20poly1305_ietf_KEYBYTES && SEALED_ID * 3 == NONCE * 4);
 
-static struct answer_grant grant_of(const struct sealed_reply *r, const struct account *responder,
-                                    const struct account *requestor)
+static struct answer_grant import_grant_for_reply(const struct sealed_reply *r,
+                                                  const struct account *responder,
+                                                  const struct account *requestor)
 {
     return r->is_reversed ? (struct answer_grant){responder, requestor, r->granted}
                           : (struct answer_grant){requestor, responder, r->granted};
@@ -67,7 +68,8 @@ static bool may_be_reply(struct delivery *d, const struct stored_request *q)
            (is_own || (!permissions_reserved_reply(topic) && !api_guard_reaches_api(d, q->requestor, topic)));
 }
 
-void import_reply_for_stored(struct delivery *d, const struct stored_request *q, struct byte_buf *out)
+void import_put_stored_request_reply_subject(struct delivery *d, const struct stored_request *q,
+                                             struct byte_buf *out)
 {
     const struct share *share = account_share(q->requestor);
     char text[REPLY_MEASURED_LEN], hash[MQTT_NAME_HASH];
@@ -79,7 +81,7 @@ void import_reply_for_stored(struct delivery *d, const struct stored_request *q,
                                      .reply = q->reply.topic,
                                      .export = q->export,
                                      .generation = share->generation,
-                                     .grant = grant_of(&q->reply, q->responder, q->requestor),
+                                     .grant = import_grant_for_reply(&q->reply, q->responder, q->requestor),
                                      .response = q->reply.response,
                                      .threshold = q->reply.threshold};
     struct answer *answer = import_expect_response(d, &r, text, &live);
@@ -132,14 +134,14 @@ bool import_decrypt_reply(slice token, const uint8_t key[SEALED_KEY], struct byt
     return !r.bad;
 }
 
-bool import_of_reply_exists(const struct sealed_reply *r, const struct account *responder,
-                            const struct account *requestor)
+bool import_still_exists_for_reply(const struct sealed_reply *r, const struct account *responder,
+                                   const struct account *requestor)
 {
-    struct answer a = {.grant = grant_of(r, responder, requestor), .granted_in = UINT64_MAX};
+    struct answer a = {.grant = import_grant_for_reply(r, responder, requestor), .granted_in = UINT64_MAX};
     return answer_is_granted(&a);
 }
 
-/* No session's filter matches the topic of a single response's note, and no forwarding queue copies it. */
+/* A single response is recorded on a topic that no session's filter or forwarding queue matches. */
 void import_report_live_response(struct delivery *d, struct account *responder, const struct answer *a,
                                  slice subject, bool is_last)
 {

@@ -30,7 +30,7 @@ enum { SEALED_KEY = 32 /* bytes */, SEALED_ID = 16 /* characters */ };
 #define SEALED_ID_PREFIX "mqtt-response-"
 /* The payload of the message that says that a series of responses has ended. */
 #define SEALED_END "end"
-/* One message that reports live responses covers this many nanoseconds. */
+/* One message to $MQTT_msgs reports all live responses within this many nanoseconds. */
 #define SEALED_NOTE_SPAN NS_PER_SECOND
 
 struct sealed_reply {
@@ -52,7 +52,8 @@ struct stored_request {
 
 /* Appends the subject on which responses reach the request's topic. It appends nothing if the topic is not
  * allowed as a reply subject. Without a key, and for a topic above 16 KiB, the subject is not sealed. */
-void import_reply_for_stored(struct delivery *d, const struct stored_request *, struct byte_buf *out);
+void import_put_stored_request_reply_subject(struct delivery *d, const struct stored_request *,
+                                             struct byte_buf *out);
 
 /* Returns the last token of a sealed reply subject, and otherwise an empty slice. The token's first SEALED_ID
  * characters identify the request. */
@@ -62,10 +63,10 @@ slice import_encrypted_reply_token(slice subject);
 bool import_decrypt_reply(slice token, const uint8_t key[SEALED_KEY], struct byte_buf *room,
                           struct sealed_reply *out);
 /* Returns whether the service import that the sealed reply subject came through still exists. */
-bool import_of_reply_exists(const struct sealed_reply *, const struct account *responder,
-                            const struct account *requestor);
+bool import_still_exists_for_reply(const struct sealed_reply *, const struct account *responder,
+                                   const struct account *requestor);
 
-/* Implements the hook `note_response`. */
+/* Implements mqtt_hooks.delivery.note_response (mqtt/hooks.h). */
 void import_report_live_response(struct delivery *d, struct account *responder, const struct answer *,
                                  slice subject, bool is_last);
 

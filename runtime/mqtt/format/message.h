@@ -14,7 +14,7 @@ struct mqtt_message {
     int64_t time;  /* retained: when it was published, in ns of Unix time */
     uint32_t seen; /* [first loop] For a retained message: the last pull that brought it (sync.c). */
     uint8_t qos;   /* The QoS with which it was published. */
-    /* [first loop] The value's own domain has listed an earlier one, and must get it again (sync_pull.c). */
+    /* [first loop] The domain that published this value has lost it, and must get it back (sync_pull.c). */
     bool is_owed;
     bool partial;  /* the payload was left out to save memory: load it by sequence */
     slice subject; /* The subject without the stream's prefix. */
@@ -48,11 +48,11 @@ struct mqtt_stamp {
 };
 struct mqtt_stamp mqtt_stamp_of(slice hdr);
 
-/* A stamped message has one of these headers, in the form of a stamp: the hash of its client's ID, and the
- * time at which that client connected. */
+/* A retained message with a timestamp header has one of these headers too, in the same format. It holds the
+ * hash of the client ID, and the time at which that client connected. */
 #define MQTT_CLIENT_STAMP "Nmqtt-RClient"
 #define MQTT_WILL_STAMP   "Nmqtt-RWill"
-/* The stamp of the last value on the topic that another domain has published, if the writer knew of one. */
+/* The domain and time of the topic's last value from another domain, if the writer knew of one. */
 #define MQTT_RIVAL_STAMP "Nmqtt-RAfter"
 struct mqtt_stamp mqtt_stamp_from_header(slice hdr, const char *name);
 

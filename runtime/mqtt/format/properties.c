@@ -53,8 +53,8 @@ static void put_base64_line(struct codec_out *out, const char *prefix, slice byt
 }
 
 /* Returns whether the text has no control character and no Unicode non-character, for which a receiver may
- * disconnect (MQTT 5, section 1.5.4). Other text reaches a device only if a device has sent it, so it is
- * escaped in the headers. */
+ * disconnect (MQTT 5, section 1.5.4). Text that has them is escaped in the headers, so that it reaches an
+ * MQTT client only if an MQTT client has sent it. */
 static bool is_harmless(slice text)
 {
     for (uint32_t c; text.len > 0;) {

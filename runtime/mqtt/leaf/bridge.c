@@ -70,15 +70,15 @@ static enum delivery_verdict send_to_hub(struct delivery_service *s, struct deli
     if (!is_from_own_server(from) || from->imported ||
         (followed.len == 0 && !slice_starts(out.subject, SLICE_LIT(LEAF_MQTT_DELIVERY))))
         return DELIVERY_NO;
-    if (followed.len > 0) /* The hub does not know this side's alias for it. */
-        leaf_mqtt_get_address(f, room + (followed.ptr - out.subject.ptr));
+    if (followed.len > 0) /* Replace the hub's alias, which the hub does not know. */
+        leaf_mqtt_get_peer_queue_address(f, room + (followed.ptr - out.subject.ptr));
     struct origin bridge = {.from = FROM_INTERNAL, .self = s, .unrequested = from->unrequested};
     return delivery_send(d, &bridge, f->principal.account, &f->link.peer, &out) ? DELIVERY_YES : DELIVERY_NO;
 }
 
 /* ---- from the hub ---- */
 
-static void advertise_requests(struct leaf *f)
+static void advertise_queue_request_subjects(struct leaf *f)
 {
     char room[MQTT_BRIDGE_SUBJECT_MAX];
     f->mqtt.bridge.state = LEAF_BRIDGE_USED;
@@ -86,21 +86,21 @@ static void advertise_requests(struct leaf *f)
         leaf_advertise_connection_interest(f, request_subject(f, verbs[i], room));
 }
 
-bool leaf_bridge_take(struct leaf *f, struct delivery *d, const struct message *m)
+bool leaf_bridge_handle_hub_message(struct leaf *f, struct delivery *d, const struct message *m)
 {
     char room[MQTT_BRIDGE_SUBJECT_MAX];
     if (!slice_starts(m->subject, SLICE_LIT("$MQTT.")))
         return false;
-    if (f->mqtt.bridge.state == LEAF_BRIDGE_NONE) /* The leader could not tell which hub has sent it. */
+    if (f->mqtt.bridge.state == LEAF_BRIDGE_NONE) /* The leader cannot tell which hub sent a request. */
         return f->mqtt.has_alias && mqtt_queue_request_domain(m->subject, m->reply).len > 0;
     struct message in = *m;
     in.mapped_reply = SLICE_EMPTY;
     if (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) &&
-        slice_eq(mqtt_bridge_of(m->subject, MQTT_BRIDGE_IN),
+        slice_eq(mqtt_bridge_name_in_subject(m->subject, MQTT_BRIDGE_IN),
                  slice_make(f->mqtt.bridge.name, MQTT_BRIDGE_NAME))) {
         in.subject = mqtt_bridge_unwrap(m->subject, MQTT_BRIDGE_IN, room);
         if (f->mqtt.bridge.state != LEAF_BRIDGE_USED)
-            advertise_requests(f);
+            advertise_queue_request_subjects(f);
     } else if (f->mqtt.bridge.state == LEAF_BRIDGE_USED &&
                slice_eq(mqtt_queue_request_domain(m->subject, m->reply),
                         slice_make(f->mqtt.bridge.own, MQTT_NAME_HASH))) {
@@ -123,13 +123,13 @@ static void open_bridge(struct leaf *f, const char hub[MQTT_NAME_HASH])
              LOG_SLICE(leaf_nodes_of(f)->options.info.server_id));
     memcpy(f->mqtt.bridge.name, hub, MQTT_NAME_HASH);
     hash_name8(slice_str(room), f->mqtt.bridge.name + MQTT_NAME_HASH);
-    leaf_mqtt_get_own_hash(f, f->mqtt.bridge.own);
+    leaf_mqtt_get_own_domain_hash(f, f->mqtt.bridge.own);
     f->mqtt.bridge.service.take = send_to_hub;
     f->mqtt.bridge.state = LEAF_BRIDGE_OPEN;
     leaf_advertise_connection_interest(f, inbox_filter(f, room));
     leaf_advertise_connection_interest(f, domain_hello_subject(f, room));
     if (f->mqtt.has_alias)
-        advertise_requests(f);
+        advertise_queue_request_subjects(f);
 }
 
 /* Subscribes for the bridge. Returns false if a subject is invalid. */
@@ -161,17 +161,18 @@ static bool is_needed(const struct leaf *f)
 }
 
 /* The hub's interest in MQTT_DOMAINS shows that its $MQTT_msgs has a leader. */
-bool leaf_bridge_note_interest(struct leaf *f, slice subject, bool gained)
+bool leaf_bridge_on_peer_interest_change(struct leaf *f, slice subject, bool gained)
 {
     char hub[MQTT_NAME_HASH], room[MQTT_BRIDGE_SUBJECT_MAX];
-    if (!slice_starts(subject, SLICE_LIT(MQTT_DOMAINS)) || !is_needed(f) || !leaf_mqtt_get_address(f, hub) ||
+    if (!slice_starts(subject, SLICE_LIT(MQTT_DOMAINS)) || !is_needed(f) ||
+        !leaf_mqtt_get_peer_queue_address(f, hub) ||
         !slice_eq(slice_from(subject, sizeof MQTT_DOMAINS - 1), slice_make(hub, sizeof hub)))
         return true;
     if (!gained) {
         leaf_bridge_withdraw(f);
         return true;
     }
-    leaf_mqtt_get_neighbour(f, hub);
+    leaf_mqtt_get_peer_domain_hash(f, hub);
     if (f->mqtt.bridge.state == LEAF_BRIDGE_NONE)
         open_bridge(f, hub);
     if (!subscribe(f, OUTGOING,

@@ -1,4 +1,4 @@
-/* Knows the domain or site of a leaf connection's peer, and which of MQTT's interest and messages it gets. */
+/* Tracks the domain or site of a leaf connection's peer, and filters the MQTT traffic that the peer gets. */
 #include "account/mapping.h"
 #include "account/share.h"
 #include "base/duration.h"
@@ -24,8 +24,8 @@
 static const char *const wide_subjects[] = {"$MQTT.msgs.>", "$MQTT.rmsgs.>", "$MQTT.qos2.in.>", "$MQTT.out.>",
                                             "$MQTT.JSA.*.SP.*.*"};
 
-/* Returns whether another account imports the subject. The interest may then be that of a stream in the
- * importing account, whose wants (mqtt/delivery/edge.h) do not reach this one. */
+/* Returns whether another account imports the subject. The interest may then come from that account's stream,
+ * whose per-filter subscriptions (mqtt/delivery/edge.h) do not reach this account. */
 static bool is_imported(const struct leaf *f, slice subject)
 {
     const struct accounts *all = accounts_now(f->link.params->accounts);
@@ -78,7 +78,7 @@ bool leaf_mqtt_has_cluster_site(const struct leaf *f)
             strcmp(f->cluster, f->name) != 0);
 }
 
-void leaf_mqtt_get_own_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
+void leaf_mqtt_get_own_domain_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
     if (is_mqtt_site(f))
@@ -105,7 +105,7 @@ static slice mapped_domain_of(const struct account *a, struct codec_out *out)
 
 /* Returns whether another server has the sessions of this server's MQTT clients, and then writes the hash of
  * its domain. An empty default_js_domain stands for a hub without a domain. */
-static bool get_remote_store(const struct leaf *f, char hash[MQTT_NAME_HASH])
+static bool get_remote_session_domain_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
     SCOPED_OUT mapped = {.grow = array_grow_out};
@@ -133,7 +133,7 @@ static void put_hash(struct codec_out *out, const char *key, const char hash[MQT
 }
 
 /* Returns the hash that follows the key in the JSON text, or 0. */
-static uint64_t take_hash(slice json, const char *key)
+static uint64_t parse_hash_after_json_key(slice json, const char *key)
 {
     const uint8_t *at = memmem(json.ptr, json.len, key, strlen(key));
     const slice rest = at != NULL ? slice_from(json, (size_t)(at - json.ptr) + strlen(key)) : SLICE_EMPTY;
@@ -147,9 +147,9 @@ void leaf_mqtt_put_site(const struct leaf *f, struct codec_out *out)
 {
     char hash[MQTT_NAME_HASH];
     if (is_mqtt_site(f)) {
-        leaf_mqtt_get_own_hash(f, hash);
+        leaf_mqtt_get_own_domain_hash(f, hash);
         put_hash(out, SITE_KEY, hash);
-    } else if (f->link.dial != NULL && f->link.peer.spoke && get_remote_store(f, hash)) {
+    } else if (f->link.dial != NULL && f->link.peer.spoke && get_remote_session_domain_hash(f, hash)) {
         put_hash(out, STORE_KEY, hash);
     }
     hash_name8(leaf_nodes_of(f)->options.info.domain, hash);
@@ -157,31 +157,31 @@ void leaf_mqtt_put_site(const struct leaf *f, struct codec_out *out)
         put_hash(out, EXTENDS_KEY, hash);
 }
 
-void leaf_mqtt_take_site(struct leaf *f, slice json)
+void leaf_mqtt_parse_peer_site(struct leaf *f, slice json)
 {
     char own[MQTT_NAME_HASH];
-    const uint64_t site = take_hash(json, SITE_KEY);
+    const uint64_t site = parse_hash_after_json_key(json, SITE_KEY);
     if (site != 0)
         f->mqtt.site = site;
     hash_name8(leaf_nodes_of(f)->options.info.domain, own);
-    f->mqtt.is_guest = take_hash(json, STORE_KEY) == get_u64((const uint8_t *)own);
+    f->mqtt.is_guest = parse_hash_after_json_key(json, STORE_KEY) == get_u64((const uint8_t *)own);
     if (f->link.dial == NULL)
-        f->is_extension = take_hash(json, EXTENDS_KEY) == get_u64((const uint8_t *)own);
+        f->is_extension = parse_hash_after_json_key(json, EXTENDS_KEY) == get_u64((const uint8_t *)own);
 }
 
-static bool has_site(const struct leaf *f)
+static bool is_either_end_an_mqtt_site(const struct leaf *f)
 {
     return f->mqtt.site != 0 || is_mqtt_site(f);
 }
 
 static bool shares_domain(const struct leaf *f)
 {
-    return leaf_rules_same_domain(leaf_rules_of(f)) && !has_site(f);
+    return leaf_rules_same_domain(leaf_rules_of(f)) && !is_either_end_an_mqtt_site(f);
 }
 
 /* Returns whether the message is a session record, a session's request to its queue, a staged message or a
  * PubAck of a store without a domain. Another such JetStream would mistake the message for its own. */
-static bool is_state_without_domain(const struct message *m)
+static bool is_session_state_without_domain(const struct message *m)
 {
     char none[MQTT_NAME_HASH];
     slice domain;
@@ -207,7 +207,7 @@ static bool is_state_without_domain(const struct message *m)
 
 /* Returns the name that tells a hub without a domain from the account's other hubs, or an empty slice. The
  * first hub needs none, and so keeps its queue if it is renamed or a remote is appended. */
-static slice alias_of(const struct leaf *f, slice domain)
+static slice alias_for_hub_without_domain(const struct leaf *f, slice domain)
 {
     const char *name = f->cluster[0] != '\0' ? f->cluster : f->name;
     const bool needs_one = f->link.dial != NULL && ((const struct leaf_dial *)f->link.dial)->is_further_hub &&
@@ -215,15 +215,15 @@ static slice alias_of(const struct leaf *f, slice domain)
     return needs_one && strcmp(name, f->server_id) != 0 ? slice_str(name) : SLICE_EMPTY;
 }
 
-/* Leaf nodes without a domain get a forwarding queue only as sites, or they would share one. */
+/* A leaf node without a domain gets a forwarding queue only if it is a site, or several would share one. */
 void leaf_mqtt_set_domain(struct leaf *f, slice domain)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
     char own[MQTT_NAME_HASH], hash[MQTT_NAME_HASH];
-    leaf_mqtt_get_own_hash(f, own);
+    leaf_mqtt_get_own_domain_hash(f, own);
     if (leaf_rules_of(f) != NULL) /* A later INFO changes only the permissions. */
         return;
-    const slice alias = alias_of(f, domain);
+    const slice alias = alias_for_hub_without_domain(f, domain);
     if (alias.len > 0)
         mqtt_site_hash(alias, hash);
     else
@@ -235,16 +235,16 @@ void leaf_mqtt_set_domain(struct leaf *f, slice domain)
     f->mqtt.has_alias = f->mqtt.neighbour != 0 && alias.len > 0;
 }
 
-bool leaf_mqtt_get_neighbour(const struct leaf *f, char hash[MQTT_NAME_HASH])
+bool leaf_mqtt_get_peer_domain_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
 {
     put_u64((uint8_t *)hash, f->mqtt.neighbour);
     return hash[0] != '\0';
 }
 
-bool leaf_mqtt_get_address(const struct leaf *f, char hash[MQTT_NAME_HASH])
+bool leaf_mqtt_get_peer_queue_address(const struct leaf *f, char hash[MQTT_NAME_HASH])
 {
     if (!f->mqtt.has_alias)
-        return leaf_mqtt_get_neighbour(f, hash);
+        return leaf_mqtt_get_peer_domain_hash(f, hash);
     hash_name8(SLICE_EMPTY, hash);
     return true;
 }
@@ -258,19 +258,19 @@ static slice domain_hello_subject(const char hash[MQTT_NAME_HASH], char out[MQTT
 static bool is_own_domain(const struct leaf *f, slice hash)
 {
     char own[MQTT_NAME_HASH];
-    leaf_mqtt_get_own_hash(f, own);
+    leaf_mqtt_get_own_domain_hash(f, own);
     return slice_eq(hash, slice_make(own, sizeof own));
 }
 
-/* Returns whether the peer can read a forwarding queue. A Go server or an earlier release may have replaced
- * the peer for which the queue was made. Such a stream subscribes to MQTT_DOMAINS while it has a leader. */
+/* Returns whether the peer can read a forwarding queue: its $MQTT_msgs then subscribes to MQTT_DOMAINS while
+ * it has a leader. A Go server or an earlier release may have replaced the queue's original reader. */
 static bool peer_can_read_queue(struct leaf *f, struct delivery *d)
 {
     char hash[MQTT_NAME_HASH], room[MQTT_MARKER_MAX];
-    leaf_mqtt_get_address(f, hash);
+    leaf_mqtt_get_peer_queue_address(f, hash);
     const slice subject = domain_hello_subject(hash, room);
     if (!f->mqtt.peer_follows) {
-        const struct sublist_result *r = delivery_match_inside(d, f->principal.account, subject);
+        const struct sublist_result *r = delivery_match_nested(d, f->principal.account, subject);
         for (uint32_t i = 0; i < r->plain_count; i++) {
             if (leaf_of_sub(r->plain[i]) == f && slice_eq(sub_subject(r->plain[i]), subject))
                 f->mqtt.peer_follows = true;
@@ -279,22 +279,22 @@ static bool peer_can_read_queue(struct leaf *f, struct delivery *d)
     return f->mqtt.peer_follows && !leaf_denies_mqtt_queues(f, d);
 }
 
-static bool is_forwarded(struct leaf *f, struct delivery *d, slice reply)
+static bool is_peer_served_by_forwarding_queue(struct leaf *f, struct delivery *d, slice reply)
 {
     char hash[MQTT_NAME_HASH];
-    return leaf_mqtt_get_neighbour(f, hash) &&
-           mqtt_has_marker(d, f->principal.account, MQTT_TARGET_DOMAIN, hash, reply) &&
+    return leaf_mqtt_get_peer_domain_hash(f, hash) &&
+           mqtt_has_marker_subscription(d, f->principal.account, MQTT_TARGET_DOMAIN, hash, reply) &&
            peer_can_read_queue(f, d);
 }
 
 /* Returns whether $MQTT_msgs has a leader on this side, or may have one in the hub that it extends. */
-static bool reaches_own_store(const struct leaf *f, struct delivery *d)
+static bool may_own_msgs_stream_have_leader(const struct leaf *f, struct delivery *d)
 {
     bool found = false;
     if (d->depth + 1 >= DELIVERY_DEPTH_MAX || mqtt_store_has_leader(d, f->principal.account))
         return true;
     const struct sublist_result *r =
-        delivery_match_inside(d, f->principal.account, SLICE_LIT("$MQTT.msgs._"));
+        delivery_match_nested(d, f->principal.account, SLICE_LIT("$MQTT.msgs._"));
     for (uint32_t i = 0; !found && i < r->plain_count; i++) {
         const struct leaf *hub = leaf_of_sub(r->plain[i]);
         found = hub != NULL && hub->is_extension && slice_eq_str(sub_subject(r->plain[i]), "$MQTT.msgs.>");
@@ -305,29 +305,30 @@ static bool reaches_own_store(const struct leaf *f, struct delivery *d)
 /* Returns whether a write must not go to the peer because this side's $MQTT_msgs is unreachable. The marker
  * subscriptions vanish with the connection to the extended hub. The publisher retries until the stream is
  * back, and the queue would then bring the peer a second copy. */
-static bool local_mqtt_store_is_away(struct leaf *f, struct delivery *d, const struct origin *from,
-                                     slice reply)
+static bool is_own_msgs_stream_unreachable(struct leaf *f, struct delivery *d, const struct origin *from,
+                                           slice reply)
 {
     return f->mqtt.bridge.state != LEAF_BRIDGE_NONE && from->from <= FROM_INTERNAL &&
-           mqtt_write_id(reply).len > 0 && leaf_may_extend(leaf_nodes_of(f)) && uses_own_streams(f) &&
-           !reaches_own_store(f, d);
+           mqtt_write_id_from_reply(reply).len > 0 && leaf_may_extend_hub_jetstream(leaf_nodes_of(f)) &&
+           uses_own_streams(f) && !may_own_msgs_stream_have_leader(f, d);
 }
 
 /* Returns whether to drop a leader's announcement (MQTT_HELLO), which is only for neighbouring domains. */
-static bool drops_hello(struct leaf *f, struct delivery *d, slice from_domain)
+static bool should_drop_leader_announcement(struct leaf *f, struct delivery *d, slice from_domain)
 {
     char hash[MQTT_NAME_HASH];
     return !is_own_domain(f, from_domain) ||
-           (leaf_mqtt_get_neighbour(f, hash) ? !peer_can_read_queue(f, d)
-                                             : !leaf_shares_jetstream(d, &f->link.peer));
+           (leaf_mqtt_get_peer_domain_hash(f, hash) ? !peer_can_read_queue(f, d)
+                                                    : !leaf_shares_jetstream(d, &f->link.peer));
 }
 
-/* Several streams may have the empty domain, so a request to a forwarding queue goes only to the neighbour
- * that it names. A cluster's leader names its site only in requests that take a bridge. */
-static bool drops_queue_request(struct leaf *f, struct delivery *d, const struct origin *from, slice domain)
+/* Several streams may have the empty domain, so a request to a forwarding queue goes only to the peer that
+ * the request names. A cluster's leader names its site only in requests that are sent over a bridge. */
+static bool should_drop_forwarding_queue_request(struct leaf *f, struct delivery *d,
+                                                 const struct origin *from, slice domain)
 {
     char hash[MQTT_NAME_HASH];
-    if (!leaf_mqtt_get_address(f, hash))
+    if (!leaf_mqtt_get_peer_queue_address(f, hash))
         return !leaf_shares_jetstream(d, &f->link.peer);
     const bool needs_bridge =
         f->mqtt.has_alias || (is_mqtt_site(f) && leaf_nodes_of(f)->options.mqtt_cluster_site);
@@ -335,13 +336,13 @@ static bool drops_queue_request(struct leaf *f, struct delivery *d, const struct
            (needs_bridge && from->self != &f->mqtt.bridge.service);
 }
 
-static bool take_hello(struct leaf *f, struct delivery *d, const struct message *m)
+static bool handle_peer_leader_announcement(struct leaf *f, struct delivery *d, const struct message *m)
 {
     char hash[MQTT_NAME_HASH], room[MQTT_MARKER_MAX];
     struct message_sizes sizes;
-    if (!leaf_mqtt_get_neighbour(f, hash) || !slice_eq(m->data, slice_make(hash, sizeof hash)))
+    if (!leaf_mqtt_get_peer_domain_hash(f, hash) || !slice_eq(m->data, slice_make(hash, sizeof hash)))
         return !shares_domain(f);
-    leaf_mqtt_get_own_hash(f, hash);
+    leaf_mqtt_get_own_domain_hash(f, hash);
     struct message greeting = {.subject = domain_hello_subject(hash, room), .data = m->data};
     message_sizes(&greeting, &sizes);
     delivery_publish_inside(d, &(struct origin){.from = FROM_INTERNAL}, f->principal.account, &greeting);
@@ -352,10 +353,10 @@ static bool take_hello(struct leaf *f, struct delivery *d, const struct message 
 
 /* Returns whether interest in the subject may only cross within one JetStream (fabric/leaf/leaf_extension.c).
  * The marker subscriptions for accounts cross every connection within a domain. */
-static bool needs_extension(slice subject)
+static bool is_only_for_shared_jetstream(slice subject)
 {
     return slice_starts(subject, SLICE_LIT(MQTT_BRIDGES)) ||
-           mqtt_bridge_of(subject, MQTT_BRIDGE_OUT).len > 0 ||
+           mqtt_bridge_name_in_subject(subject, MQTT_BRIDGE_OUT).len > 0 ||
            (slice_starts(subject, SLICE_LIT(MQTT_FORWARDED)) &&
             !slice_starts(subject, SLICE_LIT(MQTT_FORWARDED "a")));
 }
@@ -366,28 +367,28 @@ static bool may_share_sessions(const struct leaf *f)
                                       SLICE_LIT(MQTT_HELLO), SLICE_EMPTY);
 }
 
-/* A user who may not call the API needs the system account's connection, which may come second. The peer
- * repeats its interest only on a new connection. */
-static void await_system_link(void *leaf)
+/* A user who may not call the API can share sessions only once the system account has connected too. The peer
+ * resends its interest only on a new connection, so this closes the present one then. */
+static void reconnect_once_sessions_may_be_shared(void *leaf)
 {
     struct leaf *f = leaf;
     struct net_loop *l = f->link.conn.loop;
     if (may_share_sessions(f))
         link_close(&f->link, "Client Closed");
     else
-        net_arm(l, &f->hub_timer, l->now + NS_PER_SECOND, await_system_link, f);
+        net_arm(l, &f->hub_timer, l->now + NS_PER_SECOND, reconnect_once_sessions_may_be_shared, f);
 }
 
 bool leaf_mqtt_refuses_interest(struct leaf *f, slice subject)
 {
-    if (!needs_extension(subject) || (f->is_extension && may_share_sessions(f)))
+    if (!is_only_for_shared_jetstream(subject) || (f->is_extension && may_share_sessions(f)))
         return false;
     if (f->is_extension)
-        await_system_link(f);
+        reconnect_once_sessions_may_be_shared(f);
     return true;
 }
 
-static bool hides_interest(const struct leaf *f, slice subject)
+static bool should_hide_interest_from_peer(const struct leaf *f, slice subject)
 {
     if (slice_starts(subject, SLICE_LIT(MQTT_FORWARDED)))
         return !shares_domain(f);
@@ -410,16 +411,16 @@ uint64_t leaf_mqtt_interest_to_peer(const struct leaf *f, slice subject, slice q
 {
     if (count == 0 && queue.len == 0)
         count = leaf_bridge_advertises(f, subject);
-    if (count == 0 || (!f->is_extension && needs_extension(subject)))
+    if (count == 0 || (!f->is_extension && is_only_for_shared_jetstream(subject)))
         return 0;
-    return queue.len == 0 && hides_interest(f, subject) ? 0 : count;
+    return queue.len == 0 && should_hide_interest_from_peer(f, subject) ? 0 : count;
 }
 
 /* ---- messages ---- */
 
 /* Detects that the peer serves MQTT sessions from this edge server's streams, and then advertises their wide
  * subjects. Each login saves a session record, and a server with connected sessions pings their queues. */
-static void note_sessions(struct leaf *f, const struct message *m)
+static void detect_peer_using_local_sessions(struct leaf *f, const struct message *m)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
     char hash[8];
@@ -441,16 +442,19 @@ bool leaf_mqtt_stops(struct leaf *f, struct delivery *d, const struct origin *fr
 {
     char node[8];
     if (slice_eq_str(m->subject, MQTT_HELLO))
-        return drops_hello(f, d, m->data);
+        return should_drop_leader_announcement(f, d, m->data);
     if (mqtt_queue_request_domain(m->subject, m->reply).len > 0)
-        return drops_queue_request(f, d, from, mqtt_queue_request_domain(m->subject, m->reply));
-    /* A forwarding queue keeps delivering to its last reader, which now gets direct copies too. */
+        return should_drop_forwarding_queue_request(f, d, from,
+                                                    mqtt_queue_request_domain(m->subject, m->reply));
+    /* The peer gets direct copies, so deliveries from its old forwarding queue would be duplicates. */
     if (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) && leaf_denies_mqtt_queues(f, d))
         return true;
-    if (mqtt_stored_topic(m->subject).len > 0)
-        return is_forwarded(f, d, m->reply) || local_mqtt_store_is_away(f, d, from, m->reply) ||
+    if (mqtt_topic_of_stored_subject(m->subject).len > 0)
+        return is_peer_served_by_forwarding_queue(f, d, m->reply) ||
+               is_own_msgs_stream_unreachable(f, d, from, m->reply) ||
                (slice_starts(m->hdr, SLICE_LIT(MQTT_SYNCED_HEAD)) && !shares_domain(f));
-    if (is_state_without_domain(m) && has_site(f) && !leaf_shares_jetstream(d, &f->link.peer))
+    if (is_session_state_without_domain(m) && is_either_end_an_mqtt_site(f) &&
+        !leaf_shares_jetstream(d, &f->link.peer))
         return true;
     if (slice_starts(reply_prefix_strip(m->subject), SLICE_LIT(MQTT_SYNC))) {
         hash_name8(slice_str(f->name), node);
@@ -466,8 +470,8 @@ bool leaf_mqtt_stops(struct leaf *f, struct delivery *d, const struct origin *fr
 bool leaf_mqtt_take(struct leaf *f, struct delivery *d, struct origin *from, struct message *m)
 {
     if (slice_eq_str(m->subject, MQTT_HELLO))
-        return take_hello(f, d, m);
-    note_sessions(f, m);
+        return handle_peer_leader_announcement(f, d, m);
+    detect_peer_using_local_sessions(f, m);
     if (!slice_starts(reply_prefix_strip(m->subject), SLICE_LIT(MQTT_SYNC)))
         return false;
     const struct sublist_result *r = delivery_match(d, f->principal.account, m->subject);
@@ -482,11 +486,12 @@ bool leaf_mqtt_take(struct leaf *f, struct delivery *d, struct origin *from, str
 
 /* A server that hosts no stream needs no warning: it keeps its sessions beyond the link, and its publishers
  * wait for that store. */
-static void warn_of_loss(struct leaf *f)
+static void warn_that_peer_sessions_miss_messages(struct leaf *f)
 {
     size_t at = 0;
     if (f->at == NULL || f->link.conn.loop->stopping ||
-        is_forwarded(f, delivery_on(f->link.params->delivery, f->link.conn.loop), SLICE_EMPTY) ||
+        is_peer_served_by_forwarding_queue(f, delivery_on(f->link.params->delivery, f->link.conn.loop),
+                                           SLICE_EMPTY) ||
         f->principal.account->streams == 0 || f->is_extension ||
         (shares_domain(f) && leaf_nodes_of(f)->options.info.domain.len > 0))
         return;
@@ -503,6 +508,6 @@ static void warn_of_loss(struct leaf *f)
 
 void leaf_mqtt_close(struct leaf *f)
 {
-    warn_of_loss(f);
+    warn_that_peer_sessions_miss_messages(f);
     leaf_bridge_withdraw(f);
 }

@@ -1,5 +1,4 @@
-/* Carries the messages on MQTT's own subjects over a leaf connection, and copies those that a mapping moves.
- */
+/* Forwards MQTT's own messages over a leaf connection, and stores copies of messages that are mapped. */
 #include "account/share.h"
 #include "delivery/withheld.h"
 #include "fabric/leaf/leaf_private.h"
@@ -12,7 +11,7 @@
 #include <midge/subject.h>
 #include <stdio.h>
 
-/* This header of a copy that a mapping has caused holds a hash that names the original's publishing side. */
+/* In the stored copy of a mapped message, this header holds the hash of the side that published it. */
 #define MAPPED_FROM "Nmqtt-Mapped-From"
 
 static bool is_delivery(const struct message *m)
@@ -43,13 +42,13 @@ static slice peer_name_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
 static bool reads_peer_queue(const struct leaf *f, struct delivery *d)
 {
     char hash[MQTT_NAME_HASH];
-    return leaf_mqtt_get_neighbour(f, hash) &&
-           mqtt_has_marker(d, f->principal.account, MQTT_TARGET_FOLLOWED, hash, SLICE_EMPTY);
+    return leaf_mqtt_get_peer_domain_hash(f, hash) &&
+           mqtt_has_marker_subscription(d, f->principal.account, MQTT_TARGET_FOLLOWED, hash, SLICE_EMPTY);
 }
 
 /* Returns whether the peer's MQTT publishers write to a stream on this side, so that mapped copies can be
- * made from those writes. An empty domain proves nothing: a server that only forwards them has one too. */
-static bool peer_stores_here(const struct leaf *f, struct delivery *d)
+ * made from those writes. An empty domain proves nothing: a peer that only forwards writes has one too. */
+static bool is_peer_writing_to_local_stream(const struct leaf *f, struct delivery *d)
 {
     return (f->mqtt.is_guest && leaf_nodes_of(f)->options.info.domain.len > 0) ||
            ((f->mqtt.is_guest || f->is_extension) && mqtt_store_has_leader_or_relay(d, f->principal.account));
@@ -58,30 +57,32 @@ static bool peer_stores_here(const struct leaf *f, struct delivery *d)
 /* Provides a stored copy for the peer's live message, which a mapping has taken to another subject than its
  * own stored copy. Returns whether there will be one. Every server of a leaf cluster gets the live message,
  * and the one that the hub has chosen makes the copy (fabric/leaf/leaf_choice.c). */
-static bool copy_mapped(const struct leaf *f, struct delivery *d, const struct origin *from,
-                        const struct message *m)
+static bool ensure_stored_copy_of_mapped_message(const struct leaf *f, struct delivery *d,
+                                                 const struct origin *from, const struct message *m)
 {
     char hash[MQTT_NAME_HASH], line[sizeof MAPPED_FROM + MQTT_NAME_HASH + 3];
-    if (peer_stores_here(f, d)) /* copy_stored makes the copy, except on the server's own subjects. */
+    if (is_peer_writing_to_local_stream(
+            f, d)) /* The copy is made from the peer's write, except on "$" subjects. */
         return m->subject.ptr[0] != '$';
     if (from->choice == HUB_CHOSE_OTHER)
         return mqtt_relay_exists(d, f->principal.account);
     if (!from->mapped || (f->choice_group[0] != '\0' && from->choice != HUB_CHOSE_THIS))
         return false;
     snprintf(line, sizeof line, MAPPED_FROM ":%.*s\r\n", LOG_SLICE(peer_name_hash(f, hash)));
-    return mqtt_relay_live(d, f->principal.account, m, slice_str(line), from->choice == HUB_CHOSE_THIS);
+    return mqtt_relay_copy_of_live_message(d, f->principal.account, m, slice_str(line),
+                                           from->choice == HUB_CHOSE_THIS);
 }
 
 /* Appends the header lines of a stored message's mapped copy. Its ID names the original, so $MQTT_msgs stores
  * the copy once, however often the peer resends the original. */
-static void put_mapped_lines(const struct leaf *f, const struct message *m, struct byte_buf *out)
+static void put_mapped_copy_headers(const struct leaf *f, const struct message *m, struct byte_buf *out)
 {
     char hash[MQTT_NAME_HASH];
     slice id;
     buf_slice(out, SLICE_LIT(MAPPED_FROM ":"));
     buf_slice(out, peer_name_hash(f, hash));
     if (!codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nats-Msg-Id"), &id))
-        id = mqtt_write_id(m->reply);
+        id = mqtt_write_id_from_reply(m->reply);
     if (id.len > 0) {
         buf_slice(out, SLICE_LIT("\r\nNats-Msg-Id:mapped-"));
         buf_slice(out, id);
@@ -89,25 +90,24 @@ static void put_mapped_lines(const struct leaf *f, const struct message *m, stru
     buf_slice(out, SLICE_LIT("\r\n"));
 }
 
-/* Makes a mapped subject's copy from the stored message of a peer that keeps its sessions in this domain,
- * because the peer repeats that after a failure, but not the live one. A copy that the peer has made for its
- * own mapping has no live message on this side, and needs none.
- *
- * The PubAck then waits for the copy, so `m` gets a reply subject that lies in `held`. Returns false if `m`
- * must be dropped, for the peer to repeat it. */
-static bool copy_stored(const struct leaf *f, struct delivery *d, slice sent, struct message *m,
-                        struct mqtt_held_ack *held)
+/* Stores the copy for a mapped subject when a peer with its sessions in this domain writes to $MQTT_msgs. The
+ * peer retries that write after a failure, unlike the live message. A write that results from the peer's own
+ * mapping needs no copy. The PubAck must wait for the copy, so `m` gets a new reply subject, which lies in
+ * `held`. Returns false if the caller must drop `m`, so that the peer retries. */
+static bool store_mapped_copy_of_peer_write(const struct leaf *f, struct delivery *d, slice sent,
+                                            struct message *m, struct mqtt_held_ack *held)
 {
-    const slice topic = mqtt_stored_topic(sent);
+    const slice topic = mqtt_topic_of_stored_subject(sent);
     slice unused;
     if (!(f->mqtt.is_guest || f->is_extension) || topic.len == 0 || m->share == NULL ||
         m->share->mappings == NULL || !mqtt_copy_is_announced(m->hdr))
         return true;
     const slice mapped = delivery_mapped(d, m->share, topic, d->depth + 1);
-    if (mapped.len == 0 || mqtt_copy_follows_mapping(m->share, topic, mapped) || !peer_stores_here(f, d) ||
+    if (mapped.len == 0 || mqtt_copy_follows_mapping(m->share, topic, mapped) ||
+        !is_peer_writing_to_local_stream(f, d) ||
         codec_headers_get_unchecked(m->hdr, SLICE_LIT(MAPPED_FROM), &unused) || reads_peer_queue(f, d))
         return true;
-    /* Each server of a leaf cluster gets the write, and only the leader's stores it. */
+    /* Each server of a leaf cluster gets the write, and only the stream's leader stores it. */
     if (f->choice_group[0] != '\0' && !mqtt_store_leads_here(d, f->principal.account))
         return false;
     const bool is_awaited = mqtt_copy_is_confirmed(m->reply);
@@ -116,12 +116,13 @@ static bool copy_stored(const struct leaf *f, struct delivery *d, slice sent, st
     *held = (struct mqtt_held_ack){.publisher = m->mapped_reply.len > 0 ? m->mapped_reply : m->reply};
     if (is_awaited)
         codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nmqtt-Reply"), &copy.reply);
-    put_mapped_lines(f, m, &lines);
+    put_mapped_copy_headers(f, m, &lines);
     held->is_refused = lines.failed && is_awaited;
     if (lines.failed)
         link_log(&f->link, LOG_WRN, "MQTT sessions may miss a mapped message: out of memory");
     else /* The relay warns if it cannot take the copy. */
-        (void)mqtt_relay_stored(d, f->principal.account, &copy, buf_view(&lines), is_awaited ? held : NULL);
+        (void)mqtt_relay_copy_of_stored_message(d, f->principal.account, &copy, buf_view(&lines),
+                                                is_awaited ? held : NULL);
     if (held->instead.len > 0) {
         m->reply = held->instead;
         m->mapped_reply = SLICE_EMPTY;
@@ -152,8 +153,8 @@ static void ack_mapped_mqtt_publish(struct delivery *d, const struct leaf *f, st
     from->capture = NULL;
 }
 
-bool leaf_mqtt_note_mapping(struct leaf *f, struct delivery *d, struct origin *from, slice sent,
-                            struct message *m)
+bool leaf_mqtt_after_subject_mapping(struct leaf *f, struct delivery *d, struct origin *from, slice sent,
+                                     struct message *m)
 {
     const bool lacks_copy = mqtt_copy_exists(from, m) &&
                             !mqtt_copy_follows_mapping(m->share, sent, m->subject) && !reads_peer_queue(f, d);
@@ -166,9 +167,10 @@ void leaf_mqtt_publish(struct leaf *f, struct delivery *d, struct origin *from, 
                        bool lacks_copy)
 {
     struct mqtt_held_ack held;
-    if (lacks_copy && (leaf_has_referred_targets(from) || !copy_mapped(f, d, from, m)))
+    if (lacks_copy &&
+        (leaf_frame_has_targets_to_check(from) || !ensure_stored_copy_of_mapped_message(f, d, from, m)))
         from->mqtt_copy = MQTT_COPY_NONE;
-    if (copy_stored(f, d, sent, m, &held))
+    if (store_mapped_copy_of_peer_write(f, d, sent, m, &held))
         leaf_publish(f, d, from, sent, m);
 }
 
@@ -179,12 +181,12 @@ void leaf_mqtt_publish(struct leaf *f, struct delivery *d, struct origin *from, 
 static bool has_literal_subscription(struct delivery *d, struct leaf *f, struct account *a, slice subject)
 {
     bool found = false;
-    const struct sublist_result *r = delivery_match_inside(d, a, subject);
+    const struct sublist_result *r = delivery_match_nested(d, a, subject);
     for (uint32_t i = 0; !found && i < r->plain_count; i++)
         found = leaf_of_sub(r->plain[i]) == f &&
                 (slice_eq(sub_subject(r->plain[i]), subject) ||
-                 mqtt_bridge_of(sub_subject(r->plain[i]), MQTT_BRIDGE_IN).len > 0 ||
-                 mqtt_bridge_of(sub_subject(r->plain[i]), MQTT_BRIDGE_OUT).len > 0);
+                 mqtt_bridge_name_in_subject(sub_subject(r->plain[i]), MQTT_BRIDGE_IN).len > 0 ||
+                 mqtt_bridge_name_in_subject(sub_subject(r->plain[i]), MQTT_BRIDGE_OUT).len > 0);
     return found;
 }
 
@@ -241,7 +243,7 @@ bool leaf_mqtt_send(struct delivery *d, struct origin *from, struct account *a,
     struct leaf *f = leaf_of(link_of_peer(to->peer));
     struct message unwrapped;
     if (leaf_mqtt_stops(f, d, from, m) ||
-        (mqtt_stored_topic(m->subject).len > 0 && was_mapped_from_peer(f, m->hdr)))
+        (mqtt_topic_of_stored_subject(m->subject).len > 0 && was_mapped_from_peer(f, m->hdr)))
         return false;
     bool allowed = leaf_peer_may_receive(d, a, to, unwrap(m, &unwrapped));
     if (allowed && part_size(f, m) > 0)
@@ -267,10 +269,10 @@ bool leaf_mqtt_admit(struct leaf *f, struct delivery *d, struct origin *from, st
     return leaf_may_send(f, m);
 }
 
-bool leaf_mqtt_divert(struct leaf *f, struct delivery *d, const struct origin *from, slice sent,
-                      const struct message *m, char **reply)
+bool leaf_mqtt_offer_to_bridge_or_relay(struct leaf *f, struct delivery *d, const struct origin *from,
+                                        slice sent, const struct message *m, char **reply)
 {
-    if (leaf_bridge_take(f, d, m))
+    if (leaf_bridge_handle_hub_message(f, d, m))
         return true;
     *reply = mqtt_relay_offer(d, from, f->principal.account, sent, m);
     return false;

@@ -1,8 +1,8 @@
 /* Stores the messages whose MQTT publisher waits for this stream (mqtt/delivery/capture_request.h): in that
  * publisher's order, and once.
  *
- * The leader refuses a message unless it has seen the one before, or the publisher has a reply for that. It
- * forgets the numbers with its leadership, and then only the message ID recognizes a repeat. */
+ * The leader refuses a message unless the previous one has arrived or been acknowledged. A new leader lacks
+ * the publishers' message numbers, and then only the message ID recognizes a repeat. */
 #include "mqtt/delivery/capture_request.h"
 #include "mqtt/queues/numbers.h"
 #include "jetstream/node/hosted/hosted.h"
@@ -14,7 +14,7 @@
 
 enum { ID_LINE_SIZE = sizeof ID_LINE + MQTT_CAPTURE_ID + 1, HEADERS_MAX = 65535 };
 
-static struct table *publisher_numbers_of(struct hosted_stream *h, int64_t now)
+static struct table *get_publisher_sequence_table(struct hosted_stream *h, int64_t now)
 {
     struct mqtt_writers *p = &h->mqtt.publishers;
     if (h->mqtt.led_since != h->role.led_since) {
@@ -54,7 +54,7 @@ bool hosted_capture_publish(struct hosted_stream *h, struct stream_publish *p, s
     struct byte_buf hdr = {0};
     if (!hosted_stream_leads(h) || !queue_order_read(m->reply, &order))
         return stream_publish(h->engine, p, now);
-    struct table *numbers = publisher_numbers_of(h, now);
+    struct table *numbers = get_publisher_sequence_table(h, now);
     const enum queue_number number = queue_numbers_check(numbers, &order);
     if (id.len > 0 && may_add_message_id(h, m)) {
         buf_slice(&hdr, slice_first(m->hdr, m->hdr.len - 2));

@@ -27,7 +27,7 @@
 #include <stdio.h>
 
 #define POLL        (2 * NS_PER_SECOND)
-#define HELLO_APART (30 * NS_PER_SECOND) /* between hellos, once a neighbour is known */
+#define HELLO_APART (30 * NS_PER_SECOND) /* between MQTT_HELLOs, once a neighbour is known */
 #define KNOWN_AFTER (10 * NS_PER_SECOND) /* the age at which a domain gets MQTT_TARGET_KNOWN */
 
 enum {
@@ -89,8 +89,8 @@ struct hosted_forwarder {
     char domain[MQTT_NAME_HASH], inbox[INBOX + 1];
 };
 
-/* A name by which hubs know a cluster without a domain. Only the bridges show those names, so the sessions
- * keep the address of the empty domain. */
+/* A hash by which hubs know this cluster if it has no domain. The leader learns these hashes only from
+ * bridges, so local sessions still address their queues by the empty domain. */
 struct site {
     struct table_item item; /* Must be the first member. The key is `hash`. */
     struct sub *requests;
@@ -102,7 +102,7 @@ static struct account *account_of(const struct hosted_forwarder *f, const struct
     return s->account != NULL ? s->account : f->stream->account;
 }
 
-static bool may_be_site(const struct hosted_forwarder *f)
+static bool is_cluster_without_domain(const struct hosted_forwarder *f)
 {
     const struct js_node_options *o = &f->stream->shard->node->options;
     return o->clustering.on && o->domain.len == 0;
@@ -117,8 +117,8 @@ static void warn(const struct hosted_forwarder *f, const char *what, const char 
 
 /* ---- requests to a source ---- */
 
-static void put_label(char out[QUEUE_LABEL_MAX], enum mqtt_target target, const char hash[MQTT_NAME_HASH],
-                      const char *kind, slice name)
+static void format_queue_label(char out[QUEUE_LABEL_MAX], enum mqtt_target target,
+                               const char hash[MQTT_NAME_HASH], const char *kind, slice name)
 {
     snprintf(out, QUEUE_LABEL_MAX, "%c%.8s %s %.*s", target, hash, kind, LOG_SLICE(name));
 }
@@ -127,27 +127,27 @@ static void put_account_label(char out[QUEUE_LABEL_MAX], const struct account *a
 {
     char hash[MQTT_NAME_HASH];
     hash_name8(a->name, hash);
-    put_label(out, MQTT_TARGET_ACCOUNT, hash, "account", a->name);
+    format_queue_label(out, MQTT_TARGET_ACCOUNT, hash, "account", a->name);
 }
 
-/* The name of the queue is the hash of its label. */
-static slice write_label(const struct hosted_forwarder *f, const struct source *s, char out[QUEUE_LABEL_MAX],
-                         char name[QUEUE_NAME])
+/* Writes the label of this stream's queue in the source, and the queue's name: the label's hash. */
+static slice format_own_queue_label_and_name(const struct hosted_forwarder *f, const struct source *s,
+                                             char out[QUEUE_LABEL_MAX], char name[QUEUE_NAME])
 {
     const struct js_node_options *o = &f->stream->shard->node->options;
     if (s->account != NULL)
         put_account_label(out, f->stream->account);
-    else if (s->bridge.name[0] != '\0' && may_be_site(f))
-        put_label(out, MQTT_TARGET_DOMAIN, s->bridge.site, "cluster", slice_str(s->bridge.cluster));
+    else if (s->bridge.name[0] != '\0' && is_cluster_without_domain(f))
+        format_queue_label(out, MQTT_TARGET_DOMAIN, s->bridge.site, "cluster", slice_str(s->bridge.cluster));
     else if (o->mqtt_site)
-        put_label(out, MQTT_TARGET_DOMAIN, f->domain, "server", o->server);
+        format_queue_label(out, MQTT_TARGET_DOMAIN, f->domain, "server", o->server);
     else
-        put_label(out, MQTT_TARGET_DOMAIN, f->domain, "domain", o->domain);
+        format_queue_label(out, MQTT_TARGET_DOMAIN, f->domain, "domain", o->domain);
     hash_name8(slice_str(out), name);
     return slice_str(out);
 }
 
-/* Returns the inbox as the source has to address it. */
+/* Returns the subject to which the source must send its deliveries. */
 static slice inbox_for(const struct source *s, char room[MQTT_BRIDGE_SUBJECT_MAX])
 {
     return s->bridge.name[0] != '\0' && !s->bridge.is_local
@@ -175,7 +175,8 @@ static void request(const struct hosted_forwarder *f, const struct source *s, co
     buf_free(body);
 }
 
-static struct queue_credit credit_after(const struct hosted_forwarder *f, struct queue_credit received)
+static struct queue_credit next_flow_control_credit(const struct hosted_forwarder *f,
+                                                    struct queue_credit received)
 {
     const uint64_t share = WINDOWS / f->sources.count, window = share < WINDOW_MIN   ? WINDOW_MIN
                                                                 : share > WINDOW_MAX ? WINDOW_MAX
@@ -203,11 +204,12 @@ static void follow(struct hosted_forwarder *f, struct source *s)
     if (s->ticket == 0 || hash != s->filters) {
         set_ticket(f, s, 0);
         s->filters = hash;
-        queue_spec_write(&body, &(struct queue_spec){.name = slice_make(name, sizeof name),
-                                                     .label = write_label(f, s, label, name),
-                                                     .inbox = inbox_for(s, inbox),
-                                                     .may_create = hosted_forward_is_supported(f->stream),
-                                                     .credit = credit_after(f, s->read.received)});
+        queue_spec_write(&body,
+                         &(struct queue_spec){.name = slice_make(name, sizeof name),
+                                              .label = format_own_queue_label_and_name(f, s, label, name),
+                                              .inbox = inbox_for(s, inbox),
+                                              .may_create = hosted_forward_is_supported(f->stream),
+                                              .credit = next_flow_control_credit(f, s->read.received)});
         buf_slice(&body, buf_view(&filters));
         body.failed |= filters.failed;
         request(f, s, "follow", &body);
@@ -219,11 +221,11 @@ static void acknowledge(const struct hosted_forwarder *f, const struct source *s
 {
     char label[QUEUE_LABEL_MAX], name[QUEUE_NAME];
     struct byte_buf body = {0};
-    write_label(f, s, label, name);
+    format_own_queue_label_and_name(f, s, label, name);
     queue_ack_write(&body, &(struct queue_ack){.name = slice_make(name, sizeof name),
                                                .ticket = s->ticket,
                                                .floor = s->settled.seq,
-                                               .credit = credit_after(f, s->settled.received)});
+                                               .credit = next_flow_control_credit(f, s->settled.received)});
     request(f, s, "ack", &body);
 }
 
@@ -232,10 +234,10 @@ static void acknowledge(const struct hosted_forwarder *f, const struct source *s
 static struct mqtt_bridge bridge_to(const struct hosted_forwarder *f, const char hub[MQTT_NAME_HASH])
 {
     const struct hosted_stream *h = f->stream;
-    return mqtt_bridge_to(h->shard->delivery, h->account, f->domain, hub);
+    return mqtt_choose_bridge_to_hub(h->shard->delivery, h->account, f->domain, hub);
 }
 
-static void serve_site(struct hosted_forwarder *f, const char hash[MQTT_NAME_HASH])
+static void subscribe_to_site_queue_requests(struct hosted_forwarder *f, const char hash[MQTT_NAME_HASH])
 {
     struct site *site = table_get(&f->sites, slice_make(hash, MQTT_NAME_HASH));
     if (site == NULL) {
@@ -266,14 +268,14 @@ static void choose_bridge(struct hosted_forwarder *f, struct source *s)
         set_ticket(f, s, 0);
     s->bridge = chosen;
     if (chosen.name[0] != '\0' && memcmp(chosen.site, f->domain, sizeof f->domain) != 0)
-        serve_site(f, chosen.site);
+        subscribe_to_site_queue_requests(f, chosen.site);
 }
 
 /* Returns whether a request has come over a bridge that is not the chosen one. The hub sends it over each
  * bridge that has ever been used. */
 static bool is_from_spare_bridge(const struct hosted_forwarder *f, slice reply)
 {
-    const slice name = mqtt_bridge_of(reply, MQTT_BRIDGE_OUT);
+    const slice name = mqtt_bridge_name_in_subject(reply, MQTT_BRIDGE_OUT);
     if (name.len == 0)
         return false;
     const struct mqtt_bridge chosen = bridge_to(f, (const char *)name.ptr);
@@ -326,13 +328,13 @@ static void add_domain(struct hosted_forwarder *f, slice hash)
 {
     char target[MQTT_TARGET] = {MQTT_TARGET_DOMAIN};
     if (!queue_name_is_valid(hash) ||
-        (!may_be_site(f) && slice_eq(hash, slice_make(f->domain, MQTT_NAME_HASH))))
+        (!is_cluster_without_domain(f) && slice_eq(hash, slice_make(f->domain, MQTT_NAME_HASH))))
         return;
     memcpy(target + 1, slice_ptr(hash), hash.len);
     add_source(f, slice_make(target, sizeof target), NULL);
 }
 
-static void add_hubs(struct hosted_forwarder *f)
+static void add_hubs_as_sources(struct hosted_forwarder *f)
 {
     const struct hosted_stream *h = f->stream;
     char hub[MQTT_NAME_HASH] = {0};
@@ -352,7 +354,7 @@ static void add_account(struct hosted_forwarder *f, struct account *a, bool is_s
 }
 
 /* A service's exporter has stored responses only if it reads the requests from this stream. */
-static void add_responders(struct hosted_forwarder *f, bool is_sweeping)
+static void add_service_exporters_as_sources(struct hosted_forwarder *f, bool is_sweeping)
 {
     const struct share *own = account_share(f->stream->account);
     char label[QUEUE_LABEL_MAX], name[QUEUE_NAME];
@@ -362,7 +364,7 @@ static void add_responders(struct hosted_forwarder *f, bool is_sweeping)
             continue;
         put_account_label(label, a);
         hash_name8(slice_str(label), name);
-        if (queues_have_follower(f->queues, slice_make(name, sizeof name)))
+        if (queues_have_forwarding_queue(f->queues, slice_make(name, sizeof name)))
             add_account(f, a, is_sweeping);
     }
 }
@@ -388,8 +390,8 @@ static bool drop_source(void *forwarder, struct table_link *link)
     return false;
 }
 
-/* The queue of an import that is gone is deleted. If that request is lost, the queue stays within its limit.
- */
+/* Deletes the forwarding queue of an import that is gone. If that request is lost, the queue's limit still
+ * bounds it. */
 static bool keep_source_if_imported(void *forwarder, struct table_link *link)
 {
     struct source *s = CONTAINER_OF(link, struct source, item.link);
@@ -399,14 +401,14 @@ static bool keep_source_if_imported(void *forwarder, struct table_link *link)
     s->is_imported = false;
     if (keeps)
         return true;
-    write_label(forwarder, s, label, name);
+    format_own_queue_label_and_name(forwarder, s, label, name);
     buf_bytes(&body, name, sizeof name);
     if (s->ticket != 0)
         request(forwarder, s, "delete", &body);
     return drop_source(forwarder, link);
 }
 
-static void find_imports(struct hosted_forwarder *f, const struct accounts *all)
+static void rebuild_sources_from_imports(struct hosted_forwarder *f, const struct accounts *all)
 {
     const struct share *own = account_share(f->stream->account);
     struct account *a;
@@ -420,7 +422,7 @@ static void find_imports(struct hosted_forwarder *f, const struct accounts *all)
                 add_account(f, a, true);
         }
     }
-    add_responders(f, true);
+    add_service_exporters_as_sources(f, true);
     table_sweep(&f->sources, keep_source_if_imported, f);
     f->generation = accounts_generation(all);
     f->filters_are_due = true;
@@ -466,7 +468,7 @@ static void subscribe_follower_marker(void *forwarder, slice target, slice own_r
     add_domain(f, slice_from(target, 1));
 }
 
-static void renew_markers(struct hosted_forwarder *f)
+static void renew_marker_subscriptions(struct hosted_forwarder *f)
 {
     f->markers_at++;
     f->markers_are_due = f->has_new_follower = false;
@@ -480,8 +482,8 @@ static void renew_markers(struct hosted_forwarder *f)
     mqtt_wants_expire(&f->markers, f->stream->account, &f->stream->shard->loop->reader, f->markers_at);
 }
 
-/* An older server that joins may lead an importer's stream, whose subscribers would then wait in vain. So
- * imports go back to the direct copy. A queue ends once its follower has taken all that it holds. */
+/* An older server that joins may come to lead an importer's $MQTT_msgs, and could not read a forwarding
+ * queue. So imports revert to direct copies. Each queue is deleted once its reader has emptied it. */
 static void fall_back_for_older_servers(struct hosted_forwarder *f, int64_t now)
 {
     const bool is_mixed = hosted_forward_has_older_server(f->stream);
@@ -501,7 +503,7 @@ static uint64_t json_number_after(slice reply, const char *key)
     return n;
 }
 
-static void take_key(struct source *s, slice reply)
+static void parse_encryption_key_from_reply(struct source *s, slice reply)
 {
     const slice name = SLICE_LIT("\"key\":\"");
     const uint8_t *at = memmem(reply.ptr, reply.len, name.ptr, name.len);
@@ -515,7 +517,7 @@ static void on_reply(struct hosted_forwarder *f, struct source *s, slice reply)
     const uint64_t ticket = json_number_after(reply, "\"ticket\":"),
                    refused = json_number_after(reply, "\"seq\":");
     if (ticket == 0) {
-        if (s->ticket != 0 && refused == s->ticket) { /* A refused ack's reply names its ticket. */
+        if (s->ticket != 0 && refused == s->ticket) { /* A refused ack's ticket is in "seq". */
             set_ticket(f, s, 0);
             follow(f, s);
         }
@@ -525,7 +527,7 @@ static void on_reply(struct hosted_forwarder *f, struct source *s, slice reply)
     if (refused < s->taken || memmem(reply.ptr, reply.len, created.ptr, created.len) != NULL)
         s->taken = s->copies_taken = 0; /* The source's sequences have begun again. */
     set_ticket(f, s, ticket);
-    take_key(s, reply);
+    parse_encryption_key_from_reply(s, reply);
     if (s->account == NULL)
         mark(f, MQTT_TARGET_FOLLOWED, s->target + 1, SLICE_EMPTY);
 }
@@ -588,7 +590,7 @@ static void list_copies(struct hosted_forwarder *f, const struct forward_message
     SCOPED_BUF room = {0};
     struct sealed_reply reply;
     const enum forward_response r =
-        forward_responses_take(&f->responses, f->stream, f->term, m, &room, &reply);
+        forward_responses_validate(&f->responses, f->stream, f->term, m, &room, &reply);
     if (r == FORWARD_LATE_RESPONSE)
         warn(f, "is dropped", "it is a response that has come after the export's response_threshold");
     forward_list_copies(f->stream, m, r == FORWARD_RESPONSE_PASSES ? &reply : NULL, now, list);
@@ -638,11 +640,11 @@ static bool on_delivery(struct hosted_forwarder *f, struct source *s, const stru
         acknowledge(f, s);
         return true;
     }
-    const bool is_withheld = placeholder_read(
+    const bool is_withheld_by_deny_list = placeholder_read(
         &(struct message){.subject = l->subject, .shown = l->shown, .hdr = l->hdr, .data = l->data}, &size);
     if (ack->stream_seq > s->taken) {
         const enum queues_verdict v =
-            is_withheld ? QUEUES_STORED : store_copies(f, s, l, ack->timestamp, now);
+            is_withheld_by_deny_list ? QUEUES_STORED : store_copies(f, s, l, ack->timestamp, now);
         if (v == QUEUES_NO_ROOM)
             set_ticket(f, s, 0); /* The next poll asks for the message again. */
         if (v != QUEUES_STORED)
@@ -665,7 +667,8 @@ static bool is_for_forwarder(slice subject)
     return !slice_starts(subject, SLICE_LIT(QUEUES_ADDRESS));
 }
 
-bool hosted_forward_take(struct hosted_forwarder *f, const struct internal_msg *l, int64_t now, bool *taken)
+bool hosted_forward_handle_message(struct hosted_forwarder *f, const struct internal_msg *l, int64_t now,
+                                   bool *taken)
 {
     struct codec_ack_reply ack;
     *taken = true;
@@ -684,7 +687,7 @@ bool hosted_forward_take(struct hosted_forwarder *f, const struct internal_msg *
         struct table_item *item = table_get(&f->tickets, slice_make(&ack.delivered, sizeof ack.delivered));
         struct source *s = item != NULL ? CONTAINER_OF(item, struct source, by_ticket) : NULL;
         *taken = s == NULL || !slice_eq_str(inbox, s->inbox) || on_delivery(f, s, &ack, l, now);
-    } else if (f->poll_at > now + POLL / 100) { /* a hello, or a leader's step-down */
+    } else if (f->poll_at > now + POLL / 100) { /* MQTT_HELLO, or a leader's step-down */
         f->poll_at = slice_eq_str(l->subject, MQTT_HELLO) ? now : now + POLL / 4;
     }
     return true;
@@ -714,19 +717,19 @@ static void acknowledge_durable(struct hosted_forwarder *f)
     }
 }
 
-static bool is_other_listener(const struct hosted_forwarder *f, const struct sub *s)
+static bool is_other_announcement_subscriber(const struct hosted_forwarder *f, const struct sub *s)
 {
     return s != f->subs[2] && slice_eq_str(sub_subject(s), MQTT_HELLO);
 }
 
 /* Returns whether another domain or account waits for MQTT_HELLO. A wildcard does not count, so that the
  * clients and streams of an account without such neighbours never get it. */
-static bool has_hello_listener(const struct hosted_forwarder *f)
+static bool has_leader_announcement_subscriber(const struct hosted_forwarder *f)
 {
     const struct sublist_result *r =
         delivery_match(f->stream->shard->delivery, f->stream->account, SLICE_LIT(MQTT_HELLO));
     for (uint32_t i = 0; i < r->plain_count; i++) {
-        if (is_other_listener(f, r->plain[i]))
+        if (is_other_announcement_subscriber(f, r->plain[i]))
             return true;
     }
     return false;
@@ -750,8 +753,8 @@ static void poll_sources(struct hosted_forwarder *f, int64_t now)
         else
             follow(f, s);
     }
-    add_hubs(f);
-    if (now < f->hello_at || !has_hello_listener(f))
+    add_hubs_as_sources(f);
+    if (now < f->hello_at || !has_leader_announcement_subscriber(f))
         return;
     f->hello_at = now + (f->domains > 0 ? HELLO_APART : POLL);
     js_shard_send(h->shard, h->account,
@@ -760,7 +763,7 @@ static void poll_sources(struct hosted_forwarder *f, int64_t now)
                                         .after = h->account});
 }
 
-static int64_t taken_at(void *forwarder, slice target)
+static int64_t last_forwarded_time_of_source(void *forwarder, slice target)
 {
     const struct source *s = table_get(&((struct hosted_forwarder *)forwarder)->sources, target);
     return s != NULL ? s->taken_at : INT64_MAX;
@@ -768,10 +771,11 @@ static int64_t taken_at(void *forwarder, slice target)
 
 bool hosted_forward_reply_key(struct hosted_forwarder *f, slice target, uint8_t key[SEALED_KEY])
 {
-    return forward_responses_key(&f->responses, f->stream, queues_term(f->queues), target, key);
+    return forward_responses_get_encryption_key(&f->responses, f->stream, queues_term(f->queues), target,
+                                                key);
 }
 
-/* What was proposed in the last term may be lost, so the sources send it again. */
+/* Proposals of the last leadership term may be lost, so the sources must send those messages again. */
 static void end_term(struct hosted_forwarder *f)
 {
     table_sweep(&f->sources, drop_source, f);
@@ -803,13 +807,13 @@ int64_t hosted_forward_turn(struct hosted_forwarder *f, bool wants_have_changed,
     if (polls)
         poll_sources(f, now);
     if (is_new || f->generation != accounts_generation(all))
-        find_imports(f, all);
+        rebuild_sources_from_imports(f, all);
     else if (has_new_followers)
-        add_responders(f, false);
+        add_service_exporters_as_sources(f, false);
     if (polls)
-        forward_responses_sweep(&f->responses, f->stream, term, taken_at, f);
+        forward_responses_sweep(&f->responses, f->stream, term, last_forwarded_time_of_source, f);
     if (has_new_followers || is_new || f->markers_are_due)
-        renew_markers(f);
+        renew_marker_subscriptions(f);
     if (f->filters_are_due || wants_have_changed) {
         EACH_SOURCE(f, s)
         {
@@ -841,7 +845,7 @@ struct hosted_forwarder *hosted_forward_new(struct hosted_stream *h, struct queu
                                    .sites = {.seed = seed},
                                    .responses = {.deadlines.seed = seed},
                                    .markers = {.seed = seed}};
-    forward_own_hash(&h->shard->node->options, f->domain);
+    forward_get_own_domain_hash(&h->shard->node->options, f->domain);
     new_inbox(f, f->inbox);
     return f;
 }

@@ -19,12 +19,13 @@ struct queues;
 struct hosted_forwarder *hosted_forward_new(struct hosted_stream *, struct queues *,
                                             const struct table *wants, uint64_t seed);
 void hosted_forward_free(struct hosted_forwarder *);
-/* Returns false if the message is a request to the queues. Otherwise it sets *taken to false if the message
- * must be offered again after a turn. */
-bool hosted_forward_take(struct hosted_forwarder *, const struct internal_msg *, int64_t now, bool *taken);
+/* Handles a message for the forwarder. Returns false if the message is a request to the queues instead. Sets
+ * *taken to false if the caller must pass the message again after a turn. */
+bool hosted_forward_handle_message(struct hosted_forwarder *, const struct internal_msg *, int64_t now,
+                                   bool *taken);
 /* Call it after each turn of the queues. Returns when it is due again, or STORE_TIME_NONE. */
 int64_t hosted_forward_turn(struct hosted_forwarder *, bool wants_have_changed, int64_t now);
-/* Writes the key for the account with this target. Returns false if the secret could not be recorded. */
+/* Writes the key that encrypts reply subjects for the account `target`. Returns false on a store failure. */
 bool hosted_forward_reply_key(struct hosted_forwarder *, slice target, uint8_t key[SEALED_KEY]);
 
 /* A message that the forwarding queue of another domain or account has delivered. */
@@ -54,17 +55,17 @@ struct forward_responses {
     uint8_t secret[SEALED_KEY];
 };
 
-/* Writes the key for the account with this target. The first call records a secret, and returns false if
- * that fails. */
-bool forward_responses_key(struct forward_responses *, struct hosted_stream *, uint64_t term, slice target,
-                           uint8_t out[SEALED_KEY]);
+/* Writes the key that encrypts reply subjects for the account `target`. The first call records the secret
+ * from which keys are derived, and returns false if that fails. */
+bool forward_responses_get_encryption_key(struct forward_responses *, struct hosted_stream *, uint64_t term,
+                                          slice target, uint8_t out[SEALED_KEY]);
 
 enum forward_response { FORWARD_NO_RESPONSE, FORWARD_LATE_RESPONSE, FORWARD_RESPONSE_PASSES };
 /* Decides whether a forwarded message is a valid response, and moves the deadline for the next response. A
  * repeated call has the same result. The slices of *reply lie in `room`, which the caller frees. */
-enum forward_response forward_responses_take(struct forward_responses *, struct hosted_stream *,
-                                             uint64_t term, const struct forward_message *,
-                                             struct byte_buf *room, struct sealed_reply *reply);
+enum forward_response forward_responses_validate(struct forward_responses *, struct hosted_stream *,
+                                                 uint64_t term, const struct forward_message *,
+                                                 struct byte_buf *room, struct sealed_reply *reply);
 
 /* Returns the time up to which a forwarding queue's messages are stored here, or INT64_MAX if it is gone. */
 typedef int64_t forward_time_fn(void *ctx, slice target);
@@ -99,6 +100,6 @@ bool forward_write_headers(const struct forward_message *, slice hdr, enum forwa
                            slice reply, struct byte_buf *out);
 
 /* Writes the hash of the server's domain, or of its site. */
-void forward_own_hash(const struct js_node_options *, char out[MQTT_NAME_HASH]);
+void forward_get_own_domain_hash(const struct js_node_options *, char out[MQTT_NAME_HASH]);
 
 #endif

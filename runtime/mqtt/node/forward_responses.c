@@ -33,7 +33,8 @@ static void derive_key(const struct forward_responses *r, slice target, uint8_t 
 }
 
 /* Loads the state for a new leadership term. The queues may need the key before the first turn. */
-static void enter_term(struct forward_responses *r, const struct hosted_stream *h, uint64_t term)
+static void load_state_for_leadership_term(struct forward_responses *r, const struct hosted_stream *h,
+                                           uint64_t term)
 {
     const struct facts *facts = stream_facts(h->engine);
     if (r->term == term)
@@ -55,12 +56,12 @@ static void enter_term(struct forward_responses *r, const struct hosted_stream *
     }
 }
 
-bool forward_responses_key(struct forward_responses *r, struct hosted_stream *h, uint64_t term, slice target,
-                           uint8_t out[SEALED_KEY])
+bool forward_responses_get_encryption_key(struct forward_responses *r, struct hosted_stream *h, uint64_t term,
+                                          slice target, uint8_t out[SEALED_KEY])
 {
     if (term == 0)
         return false;
-    enter_term(r, h, term);
+    load_state_for_leadership_term(r, h, term);
     if (!r->has_secret) {
         env_random(h->shard->loop->env, r->secret, sizeof r->secret);
         r->has_secret =
@@ -78,8 +79,8 @@ static int64_t add_time_span(int64_t time, int64_t span)
 }
 
 /* If the fact cannot be recorded, the next response records it. */
-static void move_deadline(struct forward_responses *r, struct hosted_stream *h, const char name[NAME],
-                          int64_t first, int64_t at)
+static void set_next_response_deadline(struct forward_responses *r, struct hosted_stream *h,
+                                       const char name[NAME], int64_t first, int64_t at)
 {
     struct deadline *x = table_get(&r->deadlines, slice_make(name, NAME));
     uint8_t value[2 * UV_MAX_BYTES];
@@ -121,7 +122,7 @@ static bool keep_unexpired_deadline(void *sweep, struct table_link *link)
 void forward_responses_sweep(struct forward_responses *r, struct hosted_stream *h, uint64_t term,
                              forward_time_fn *time_of, void *ctx)
 {
-    enter_term(r, h, term);
+    load_state_for_leadership_term(r, h, term);
     table_sweep(&r->deadlines, keep_unexpired_deadline, &(struct sweep){h, time_of, ctx});
 }
 
@@ -142,22 +143,22 @@ static bool is_granted(const struct hosted_stream *h, const struct forward_messa
     slice unused;
     return (reply->response == SHARE_SINGLETON &&
             !codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nmqtt-Reply"), &unused)) ||
-           import_of_reply_exists(reply, m->from, h->account);
+           import_still_exists_for_reply(reply, m->from, h->account);
 }
 
 /* A reply token that cannot be decrypted belongs to another domain's stream, or is forged. */
-enum forward_response forward_responses_take(struct forward_responses *r, struct hosted_stream *h,
-                                             uint64_t term, const struct forward_message *m,
-                                             struct byte_buf *room, struct sealed_reply *reply)
+enum forward_response forward_responses_validate(struct forward_responses *r, struct hosted_stream *h,
+                                                 uint64_t term, const struct forward_message *m,
+                                                 struct byte_buf *room, struct sealed_reply *reply)
 {
-    const slice topic = mqtt_stored_topic(m->subject);
+    const slice topic = mqtt_topic_of_stored_subject(m->subject);
     const bool is_note = slice_starts(topic, SLICE_LIT("$"));
     const slice token = import_encrypted_reply_token(slice_from(topic, is_note));
     uint8_t key[SEALED_KEY];
     char name[NAME];
     if (m->from == NULL || token.len == 0)
         return FORWARD_NO_RESPONSE;
-    enter_term(r, h, term);
+    load_state_for_leadership_term(r, h, term);
     derive_key(r, m->target, key);
     if (!r->has_secret || !import_decrypt_reply(token, key, room, reply) || !is_granted(h, m, reply))
         return FORWARD_NO_RESPONSE;
@@ -169,6 +170,7 @@ enum forward_response forward_responses_take(struct forward_responses *r, struct
     const int64_t next =
         add_time_span(add_time_span(m->stored_at, is_note ? SEALED_NOTE_SPAN : 0), reply->threshold);
     if (reply->response != SHARE_SINGLETON)
-        move_deadline(r, h, name, reply->deadline, is_note && slice_eq_str(m->data, SEALED_END) ? 0 : next);
+        set_next_response_deadline(r, h, name, reply->deadline,
+                                   is_note && slice_eq_str(m->data, SEALED_END) ? 0 : next);
     return is_note ? FORWARD_NO_RESPONSE : FORWARD_RESPONSE_PASSES;
 }

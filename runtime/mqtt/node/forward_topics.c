@@ -1,4 +1,4 @@
-/* Takes a stored MQTT message along the way that its live copy takes: through imports and mappings. */
+/* Applies to a stored MQTT message the imports and mappings that its live copy passes through. */
 #include "account/share.h"
 #include "base/must.h"
 #include "mqtt/delivery/copy.h"
@@ -28,9 +28,9 @@ static void put_filter(struct byte_buf *out, slice subject)
 }
 
 /* Adds a filter for a pattern, which may match live subjects, stored ones, or both. */
-static void add_pattern(struct filters *f, slice pattern)
+static void add_filter_for_pattern(struct filters *f, slice pattern)
 {
-    const slice topic = mqtt_stored_topic(pattern), filter = topic.len > 0 ? topic : pattern;
+    const slice topic = mqtt_topic_of_stored_subject(pattern), filter = topic.len > 0 ? topic : pattern;
     f->takes_all |= topic.len == 0 && codec_subject_collide(pattern, SLICE_LIT(QUEUES_TOPICS ">")) &&
                     pattern.ptr[0] == '$';
     if (slice_starts(filter, SLICE_LIT("$MQTT.")) || slice_starts(filter, SLICE_LIT("$JS.")) ||
@@ -50,7 +50,7 @@ static bool imports_service(const struct share *importer, const struct account *
     return false;
 }
 
-/* Adds filters for the account's encrypted reply subjects and their notes (mqtt/delivery/sealed.h). */
+/* Adds filters for the account's encrypted reply subjects, and for the reports of live responses on them. */
 static void add_response_filters(struct filters *f, const struct account *a)
 {
     char hash[MQTT_NAME_HASH], note[sizeof "$_R_.*.*..*" + MQTT_NAME_HASH];
@@ -65,11 +65,11 @@ static void add_import_filters(struct filters *f, const struct account *to, cons
     const struct share *own = account_share(to), *other = account_share(from);
     for (size_t i = 0; own != NULL && i < own->stream_count; i++) {
         if (own->streams[i].import->exporter == from)
-            add_pattern(f, own->streams[i].import->subject);
+            add_filter_for_pattern(f, own->streams[i].import->subject);
     }
     for (size_t i = 0; other != NULL && i < other->service_count; i++) {
         if (other->services[i].exporter->account == to)
-            add_pattern(f, other->services[i].local);
+            add_filter_for_pattern(f, other->services[i].local);
     }
     if (imports_service(own, from) || imports_service(other, to))
         add_response_filters(f, to);
@@ -80,12 +80,12 @@ static void add_edge_filters(struct filters *f, const struct account *a, const s
     const struct share *share = account_share(a);
     for (const struct table_item *w = table_item_after(wants, NULL); w != NULL;
          w = table_item_after(wants, w)) {
-        if (mqtt_stored_topic(w->key).len > 0)
-            add_pattern(f, w->key);
+        if (mqtt_topic_of_stored_subject(w->key).len > 0)
+            add_filter_for_pattern(f, w->key);
     }
     slice source;
     for (size_t i = 0; share != NULL && (source = account_mappings_source(share->mappings, i)).len > 0; i++)
-        add_pattern(f, source);
+        add_filter_for_pattern(f, source);
 }
 
 /* Long filters are replaced by ">", because a request above the peer's max_payload would never arrive. */
@@ -125,7 +125,7 @@ static void add_copy(const struct copies *c, enum forward_way way, slice topic)
         return;
     for (struct byte_reader r = byte_reader_of(buf_view(c->out)); reader_left(&r) > 0 && !c->out->failed;) {
         take_u8(&r);
-        if (slice_eq(mqtt_stored_topic(take_bytes(&r, take_uv(&r))), topic))
+        if (slice_eq(mqtt_topic_of_stored_subject(take_bytes(&r, take_uv(&r))), topic))
             return;
         take_bytes(&r, take_uv(&r));
     }
@@ -137,7 +137,7 @@ static void add_copy(const struct copies *c, enum forward_way way, slice topic)
     struct stored_request q = c->request;
     q.reply.deadline = q.reply.threshold < INT64_MAX - c->wall ? c->wall + q.reply.threshold : INT64_MAX;
     if (q.reply.topic.len > 0)
-        import_reply_for_stored(c->delivery, &q, &reply);
+        import_put_stored_request_reply_subject(c->delivery, &q, &reply);
     buf_uv(c->out, reply.len);
     buf_slice(c->out, buf_view(&reply));
     c->out->failed |= reply.failed;
@@ -157,10 +157,10 @@ static void add_mapped_copy(const struct copies *c, enum forward_way way, slice 
         return;
     }
     SCOPED_OUT stored = MUST_JOIN(SLICE_LIT(QUEUES_TOPICS), topic);
-    add_copy(c, way, mqtt_stored_topic(mapped(c, codec_out_slice(&stored))));
+    add_copy(c, way, mqtt_topic_of_stored_subject(mapped(c, codec_out_slice(&stored))));
 }
 
-/* An import of either kind: it takes `pattern` to `fixed`, unless it has a transform or keeps the subject. */
+/* A stream or service import. It maps `pattern` to `fixed`, unless it transforms or keeps the subject. */
 struct import {
     enum forward_way way;
     slice pattern, fixed;
@@ -176,13 +176,13 @@ static void add_imported_copy(const struct copies *c, const struct import *im, s
     if (im->transform != NULL)
         transform_apply(im->transform, subject, 0, &text);
     slice local = im->transform != NULL ? codec_out_slice(&text) : im->same ? subject : im->fixed;
-    local = mqtt_stored_topic(subject).len > 0 ? mqtt_stored_topic(local) : local;
+    local = mqtt_topic_of_stored_subject(subject).len > 0 ? mqtt_topic_of_stored_subject(local) : local;
     c->out->failed |= !codec_out_ok(&text);
     if (!c->out->failed && local.len > 0)
         (im->way == FORWARD_SERVICE_IMPORT ? add_mapped_copy : add_copy)(c, im->way, local);
 }
 
-/* Returns `c` for a message that crosses a service import, with the terms for the responses to it. */
+/* Returns a copy of `c` for a message that crosses a service import, with the options for its responses. */
 static struct copies with_response_options(const struct copies *c, const struct forward_message *m,
                                            struct sealed_reply terms, const struct share_export *export)
 {
@@ -218,7 +218,7 @@ static void add_copies_for_imports(const struct copies *c, const struct forward_
 {
     const struct account *from = m->from;
     const struct share *own = c->share, *other = account_share(from);
-    const slice stored = m->subject, topic = mqtt_stored_topic(stored);
+    const slice stored = m->subject, topic = mqtt_topic_of_stored_subject(stored);
     slice came = SLICE_EMPTY;
     codec_headers_get_unchecked(m->hdr, SLICE_LIT(MQTT_IMPORTED), &came);
     for (size_t i = 0; own != NULL && came.len == 0 && i < own->stream_count; i++) {
@@ -250,12 +250,12 @@ void forward_list_copies(struct hosted_stream *h, const struct forward_message *
                              .share = account_share(h->account),
                              .out = out,
                              .wall = stream_wall(h->engine, now)};
-    if (!codec_subject_is_literal(mqtt_stored_topic(m->subject)))
+    if (!codec_subject_is_literal(mqtt_topic_of_stored_subject(m->subject)))
         return;
     if (response != NULL && c.share != NULL)
         add_response_copy(&c, m, *response);
     if (m->from == NULL)
-        add_mapped_copy(&c, FORWARD_DOMAIN, mqtt_stored_topic(m->subject));
+        add_mapped_copy(&c, FORWARD_DOMAIN, mqtt_topic_of_stored_subject(m->subject));
     else
         add_copies_for_imports(&c, m);
 }
@@ -275,11 +275,12 @@ bool forward_write_headers(const struct forward_message *m, slice hdr, enum forw
     const uint8_t hops = via.len > 0 && via.ptr[0] > '0' ? via.ptr[0] : '0';
     if (hops >= '9')
         return false;
-    mqtt_put_copy_lines(
+    mqtt_put_inherited_header_lines(
         hdr, (keeps_id && !is_singleton ? MQTT_KEEPS_ID : 0u) | (!is_service ? MQTT_KEEPS_REPLY : 0u), out);
     if (is_singleton) {
         buf_slice(out, SLICE_LIT("Nats-Msg-Id:" SEALED_ID_PREFIX));
-        buf_slice(out, slice_first(import_encrypted_reply_token(mqtt_stored_topic(m->subject)), SEALED_ID));
+        buf_slice(out, slice_first(import_encrypted_reply_token(mqtt_topic_of_stored_subject(m->subject)),
+                                   SEALED_ID));
         buf_slice(out, SLICE_LIT("\r\n"));
     }
     if (reply.len > 0) {
@@ -307,7 +308,7 @@ bool forward_write_headers(const struct forward_message *m, slice hdr, enum forw
 static bool write_republished(struct hosted_stream *h, const struct stream_message *m, unsigned keeps)
 {
     struct byte_buf hdr = {0};
-    mqtt_put_copy_lines(m->hdr, keeps | MQTT_KEEPS_REPLY, &hdr);
+    mqtt_put_inherited_header_lines(m->hdr, keeps | MQTT_KEEPS_REPLY, &hdr);
     if (!hdr.failed && memmem(hdr.ptr, hdr.len, "Nmqtt-Reply", sizeof "Nmqtt-Reply" - 1) != NULL)
         buf_slice(&hdr, SLICE_LIT(MQTT_UNVOUCHED_LINE));
     buf_slice(&hdr, SLICE_LIT("\r\n"));
@@ -327,9 +328,9 @@ static bool domain_has_messages_stream(const struct hosted_stream *h)
                                          &unused) != 0;
 }
 
-/* Writes a stored copy for which a PubAck is awaited. If this domain has no $MQTT_msgs, it confirms at once:
- * a publisher does not wait for another domain. The order in the reply subject is that of the republishing
- * stream, which $MQTT_msgs must not see. Only the last token identifies the request. */
+/* Writes a stored copy whose sender awaits a PubAck. If this domain has no $MQTT_msgs, the PubAck is sent at
+ * once, because a publisher does not wait for another domain. The reply subject's struct queue_order is for
+ * the republishing stream, so $MQTT_msgs must not see it. Only the last token identifies the request. */
 static void write_copy_awaiting_ack(struct hosted_stream *h, struct stream_message m)
 {
     if (slice_starts(m.reply, SLICE_LIT(MQTT_COPIES_REPLY))) {
@@ -350,12 +351,12 @@ static void write_copy_awaiting_ack(struct hosted_stream *h, struct stream_messa
     write_republished(h, &m, MQTT_KEEPS_ID); /* After a failure the publisher repeats its message. */
 }
 
-/* mqtt/stream/republish.c describes the messages with a reply subject. */
-bool hosted_mqtt_republished(struct hosted_stream *h, const struct stream_message *m)
+/* A reply subject on `m` means that a stored copy awaits a PubAck; see mqtt/stream/republish.c. */
+bool hosted_mqtt_store_republished_copy(struct hosted_stream *h, const struct stream_message *m)
 {
     if (!mqtt_copy_is_announced(m->hdr))
         return false;
-    if (m->reply.len > 0 && mqtt_stored_topic(m->subject).len > 0)
+    if (m->reply.len > 0 && mqtt_topic_of_stored_subject(m->subject).len > 0)
         write_copy_awaiting_ack(h, *m);
     if (stream_kind_is_reserved(h->kind) || m->subject.ptr[0] == '$')
         return false;
@@ -368,7 +369,7 @@ bool hosted_mqtt_republished(struct hosted_stream *h, const struct stream_messag
 
 /* ---- sites ---- */
 
-void forward_own_hash(const struct js_node_options *o, char out[MQTT_NAME_HASH])
+void forward_get_own_domain_hash(const struct js_node_options *o, char out[MQTT_NAME_HASH])
 {
     if (o->mqtt_site)
         mqtt_site_hash(o->server, out);

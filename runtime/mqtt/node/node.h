@@ -1,4 +1,4 @@
-/* node.h: what JetStream's node does for MQTT. mqtt/hooks.h describes the hooks of its part `node`.
+/* node.h: what JetStream's node does for MQTT. It implements mqtt_hooks.node (mqtt/hooks.h).
  *
  *   streams.c            the queues of the sessions, and the rules of MQTT's other streams
  *   captured.c           the MQTT messages that any stream captures
@@ -12,23 +12,23 @@
 
 #include "mqtt/hooks.h"
 
-/* Does what stream_publish does, for a message whose reply subject mqtt_capture_read has accepted with this
- * ID. It may change the publish. */
+/* Works like stream_publish, for a message whose MQTT publisher awaits the PubAck. `id` is the message ID
+ * from its reply subject. The function may modify the struct stream_publish. */
 bool hosted_capture_publish(struct hosted_stream *, struct stream_publish *, slice id, int64_t now);
 
 /* ---- hooks ---- */
 
 void hosted_queues_open(struct hosted_stream *);
 void hosted_mqtt_close(struct hosted_stream *);
-bool hosted_mqtt_listen(struct hosted_stream *, bool leads);
+bool hosted_mqtt_update_leader_subscriptions(struct hosted_stream *, bool leads);
 bool hosted_mqtt_serve(struct hosted_stream *, const struct internal_msg *, int64_t now);
 void hosted_queues_turn(struct hosted_stream *, int64_t now);
 void hosted_queues_find_problems(const struct hosted_stream *, const struct finding_sink *);
-enum mqtt_ingress hosted_mqtt_screen(const struct hosted_stream *, const struct delivery *,
-                                     const struct origin *, const struct message *);
+enum mqtt_ingress hosted_mqtt_classify_incoming(const struct hosted_stream *, const struct delivery *,
+                                                const struct origin *, const struct message *);
 slice hosted_mqtt_mark_foreign_reply(slice hdr, struct byte_buf *out);
 bool hosted_mqtt_publish(struct hosted_stream *, struct stream_publish *, int64_t now);
-bool hosted_mqtt_republished(struct hosted_stream *, const struct stream_message *);
+bool hosted_mqtt_store_republished_copy(struct hosted_stream *, const struct stream_message *);
 bool hosted_queues_admit(struct hosted_stream *);
 int64_t hosted_mqtt_allowed_excess(const struct hosted_stream *, int64_t bytes, int64_t limit, int64_t most);
 

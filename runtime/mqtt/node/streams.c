@@ -170,9 +170,9 @@ static bool supports_queues(const struct js_peer *p, const struct js_peer *)
     return p->is_midge;
 }
 
-/* The system account also shows the servers of a hub or leaf node that has its own JetStream. A single
- * server without remotes announces no features. */
-static bool has_other_streams(const struct js_peer *p, const struct js_peer *own)
+/* Returns whether the peer belongs to another JetStream, such as that of a hub or leaf node, which the system
+ * account also shows. A single server without remotes announces no features. */
+static bool is_in_another_jetstream(const struct js_peer *p, const struct js_peer *own)
 {
     return p->jetstream &&
            (p->is_outsider || (p->cluster.len == 0 && !p->is_midge) || !slice_eq(p->domain, own->domain));
@@ -180,7 +180,7 @@ static bool has_other_streams(const struct js_peer *p, const struct js_peer *own
 
 static bool supports_forwarding(const struct js_peer *p, const struct js_peer *own)
 {
-    return p->is_midge || has_other_streams(p, own);
+    return p->is_midge || is_in_another_jetstream(p, own);
 }
 
 /* Returns an online server whose release lacks the feature, or NULL. A server without JetStream counts too,
@@ -217,7 +217,7 @@ static bool all_servers_support(const struct hosted_stream *h, peer_feature_fn *
         js_group_status(g, &status);
     for (size_t i = 0; i < status.peers.count; i++) {
         const struct js_peer *p = js_peers_find(peers, status.peers.ids[i]);
-        if (p == NULL || has_other_streams(p, peers->list) || !knows(p, peers->list))
+        if (p == NULL || is_in_another_jetstream(p, peers->list) || !knows(p, peers->list))
             return false;
     }
     return find_older(c, knows) == NULL;
@@ -261,7 +261,7 @@ void hosted_queues_find_problems(const struct hosted_stream *h, const struct fin
 {
     char text[FINDING_DETAIL_MAX];
     struct codec_out names = codec_out_on(text, sizeof text);
-    if (h->mqtt.queues != NULL && queues_name_largest(h->mqtt.queues->engine, &names))
+    if (h->mqtt.queues != NULL && queues_describe_largest_if_store_fills(h->mqtt.queues->engine, &names))
         problem_report(sink, PROBLEM_MQTT_FILLING, (struct finding){.account = h->account->name}, "%.*s",
                        LOG_SLICE(codec_out_slice(&names)));
     if (h->mqtt.queues != NULL && h->mqtt.queues->dropped > 0)
@@ -360,7 +360,7 @@ void hosted_queues_open(struct hosted_stream *h)
                                      reply_key};
     uint64_t seed;
     char hash[MQTT_NAME_HASH];
-    forward_own_hash(&h->shard->node->options, hash);
+    forward_get_own_domain_hash(&h->shard->node->options, hash);
     if (!stream_traits(h->engine)->has_queues)
         return;
     env_random(h->shard->loop->env, &seed, sizeof seed);
@@ -389,7 +389,7 @@ void hosted_mqtt_close(struct hosted_stream *h)
     h->mqtt.queues = NULL;
 }
 
-bool hosted_mqtt_listen(struct hosted_stream *h, bool leads)
+bool hosted_mqtt_update_leader_subscriptions(struct hosted_stream *h, bool leads)
 {
     struct hosted_queues *q = h->mqtt.queues;
     if (!leads)
@@ -415,7 +415,7 @@ bool hosted_mqtt_serve(struct hosted_stream *h, const struct internal_msg *l, in
         return true;
     if (l->shown.len > 0 && js_ingest_awaits_commits(h))
         return false;
-    return hosted_forward_take(h->mqtt.queues->forwarder, l, now, &taken)
+    return hosted_forward_handle_message(h->mqtt.queues->forwarder, l, now, &taken)
                ? taken
                : queues_request(h->mqtt.queues->engine, &m, now);
 }
@@ -472,7 +472,7 @@ static bool takes_reserve(struct hosted_stream *h, const struct stream_message *
 bool hosted_mqtt_publish(struct hosted_stream *h, struct stream_publish *p, int64_t now)
 {
     slice id;
-    if (p->message.hdr.len > 0 && mqtt_capture_read(p->message.reply, &id))
+    if (p->message.hdr.len > 0 && mqtt_capture_parse_reply_subject(p->message.reply, &id))
         return hosted_capture_publish(h, p, id, now);
     if (!stream_kind_is_reserved(h->kind))
         return stream_publish(h->engine, p, now);
@@ -486,7 +486,7 @@ bool hosted_mqtt_publish(struct hosted_stream *h, struct stream_publish *p, int6
         return true;
     }
     if (h->kind == STREAM_KIND_MQTT_RETAINED &&
-        !retained_fence_admits(&h->mqtt.fence, p->message.subject, p->message.reply, now)) {
+        !retained_fence_admit_write_unless_late(&h->mqtt.fence, p->message.subject, p->message.reply, now)) {
         reply(h, p->message.reply,
               SLICE_LIT("{\"error\":{\"code\":503,\"err_code\":10008,\"description\":\"" QUEUE_LATE_VALUE
                         "\"},\"stream\":\"$MQTT_rmsgs\",\"seq\":0}"));
@@ -554,7 +554,7 @@ bool hosted_queues_admit(struct hosted_stream *h)
     return false;
 }
 
-static bool is_staged_elsewhere(const struct hosted_stream *h, slice hdr)
+static bool is_qos2_staged_for_other_domain(const struct hosted_stream *h, slice hdr)
 {
     char own[8];
     slice domain;
@@ -565,11 +565,11 @@ static bool is_staged_elsewhere(const struct hosted_stream *h, slice hdr)
     return !slice_eq(domain, slice_make(own, sizeof own));
 }
 
-enum mqtt_ingress hosted_mqtt_screen(const struct hosted_stream *h, const struct delivery *d,
-                                     const struct origin *from, const struct message *m)
+enum mqtt_ingress hosted_mqtt_classify_incoming(const struct hosted_stream *h, const struct delivery *d,
+                                                const struct origin *from, const struct message *m)
 {
     if (h->kind != STREAM_KIND_MQTT_MESSAGES || m->hdr.len == 0)
-        return is_staged_elsewhere(h, m->hdr) ? MQTT_INGRESS_IGNORE : MQTT_INGRESS_TAKE;
+        return is_qos2_staged_for_other_domain(h, m->hdr) ? MQTT_INGRESS_IGNORE : MQTT_INGRESS_TAKE;
     const bool is_vouched = !from->imported && d->account == h->account &&
                             mqtt_copy_is_confirmed(from->capture != NULL ? from->capture->reply : m->reply);
     return is_vouched || memmem(m->hdr.ptr, m->hdr.len, "Nmqtt-Reply", sizeof "Nmqtt-Reply" - 1) == NULL
@@ -589,8 +589,8 @@ slice hosted_mqtt_mark_foreign_reply(slice hdr, struct byte_buf *out)
     return buf_view(out);
 }
 
-/* Exceeding the limit lets MQTT clients log in, and remove retained values; takes_reserve refuses new values.
- * Session records that are within it by themselves always pass, as they must after the limit was lowered. */
+/* The excess lets MQTT clients log in and remove retained values; takes_reserve refuses new values. Session
+ * records always pass if they alone are within the limit, which matters after the limit was lowered. */
 int64_t hosted_mqtt_allowed_excess(const struct hosted_stream *h, int64_t bytes, int64_t limit, int64_t most)
 {
     const bool has_one = stream_config(h->engine)->storage != STORE_MEMORY && limit > 0;

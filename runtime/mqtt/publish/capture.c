@@ -28,8 +28,7 @@ struct capture {
 };
 
 struct mqtt_capture_lane {
-    /* Must be the first member. Its `pause` leads to the next check, and ends the lane when the loop stops.
-     */
+    /* Must be the first member. Its `pause` timer starts the next check, or cleans up if the loop stops. */
     struct mqtt_pipeline pipe;
     struct mqtt_capture_lane *next;
     struct client *client;
@@ -90,8 +89,8 @@ bool mqtt_capture_defer_session_copy(struct mqtt_ack *a, struct mqtt_session *s,
     return true;
 }
 
-/* Ends the wait for the stream's reply to a connection's first message, if `a` has one. The caller holds a
- * wait on `a`. The client's next packets are handled before this returns, and may add captures. */
+/* Ends the wait for the stream's reply to a connection's first message, if `a` is for that message. The
+ * caller must hold a wait on `a`. The client's next packets are handled before this function returns. */
 static void end_first_message_wait(struct mqtt_ack *a, bool is_refused)
 {
     struct client *c = a->client;
@@ -107,7 +106,7 @@ static void end_first_message_wait(struct mqtt_ack *a, bool is_refused)
     if (is_refused)
         mqtt_message_drop(t.copy);
     else
-        mqtt_store_deferred(a, t.session, t.copy);
+        mqtt_store_deferred_session_copy(a, t.session, t.copy);
     mqtt_session_settle(t.session);
     if (!c->conn.closing)
         net_conn_resume(&c->conn);
@@ -119,7 +118,7 @@ static void end_first_message_wait(struct mqtt_ack *a, bool is_refused)
  * MQTT 5 can report a full stream. Otherwise the client learns of it by a disconnect, and sends the message
  * again, unless ack_when_stream_full is set. A message that the stream can never accept is acknowledged,
  * because its client would repeat it for ever. */
-static bool stays_connected(const struct mqtt_ack *a, enum mqtt_outcome outcome)
+static bool may_client_stay_connected(const struct mqtt_ack *a, enum mqtt_outcome outcome)
 {
     return (outcome != MQTT_FULL && outcome != MQTT_TRANSIENT) ||
            (outcome == MQTT_FULL && a->type == CODEC_MQTT_PUBACK && mqtt_is_v5(a->client)) ||
@@ -133,7 +132,7 @@ static void report_failure(struct mqtt_ack *a, const struct mqtt_js_response *an
         a->client->host->log, LOG_WRN, SLICE_LIT("mqtt capture"),
         "%s - The stream that captures an MQTT topic has not stored a message: %s (stream '%.*s')",
         a->client->label, mqtt_error_text(&answer->error, why), LOG_SLICE(answer->stream));
-    if (!stays_connected(a, answer->outcome)) {
+    if (!may_client_stay_connected(a, answer->outcome)) {
         mqtt_ack_fail(a, answer);
         end_first_message_wait(a, true);
     } else if (a->type == CODEC_MQTT_PUBACK) {
@@ -141,7 +140,7 @@ static void report_failure(struct mqtt_ack *a, const struct mqtt_js_response *an
     }
 }
 
-/* Parses the reply, and returns whether it is a success. A message within an atomic batch gets an empty one.
+/* Parses the reply, and returns whether it is a success. An empty reply, as within an atomic batch, is one.
  */
 static bool is_stored(const struct mqtt_reply *reply, struct mqtt_js_response *answer)
 {
@@ -202,14 +201,14 @@ static void repeat(struct capture *x)
                            captor.is_certain);
 }
 
-static void free_lane(struct mqtt_capture_lane *l)
+static void free_capture_pipeline(struct mqtt_capture_lane *l)
 {
     SLIST_UNLINK(&mqtt_of(l->client)->captures.lanes, l, next);
     mqtt_cancel(&l->pipe.pause);
     free(l);
 }
 
-/* Settles the acknowledgement of the first message in the queue. That may add further messages. */
+/* Settles the acknowledgement of the pipeline's first message. That may add further messages. */
 static void end_first(struct mqtt_capture_lane *l)
 {
     struct capture *x = (struct capture *)l->pipe.first;
@@ -239,11 +238,11 @@ static void advance(struct mqtt_capture_lane *l)
         }
     }
     if (l->pipe.first == NULL)
-        free_lane(l);
+        free_capture_pipeline(l);
     net_conn_unhold(&c->conn);
 }
 
-/* Ends all captures of the lane with a failure, and frees it. */
+/* Fails all messages in the pipeline, and frees the pipeline. */
 static void give_up(struct mqtt_capture_lane *l, const char *why, bool is_timeout)
 {
     struct mqtt_js_response failure = MQTT_FAILURE(why);
@@ -256,8 +255,8 @@ static void give_up(struct mqtt_capture_lane *l, const char *why, bool is_timeou
     advance(l);
 }
 
-/* Returns whether nobody needs the queue any more. A client that has gone sends its QoS 1 message again. The
- * server is responsible for a released QoS 2 message until the client returns to repeat the PUBREL. */
+/* Returns whether the pipeline's messages need no more retries. A disconnected client resends its QoS 1
+ * messages. The server must retry a released QoS 2 message until the client returns to repeat the PUBREL. */
 static bool is_abandoned(const struct mqtt_capture_lane *l)
 {
     for (const struct mqtt_piped *p = l->pipe.first; p != NULL; p = p->next) {
@@ -275,7 +274,7 @@ static void on_tick(void *ctx, const struct mqtt_reply *)
     for (const struct mqtt_piped *p = l->pipe.first; waited >= MQTT_SILENCE && p != NULL; p = p->next)
         end_first_message_wait(ack_of(p), false);
     if (is_abandoned(l) || !mqtt_pipeline_pause(&l->pipe, TICK, on_tick)) {
-        give_up(l, mqtt_why_unsent(l->pipe.loop), false);
+        give_up(l, mqtt_request_failure_reason(l->pipe.loop), false);
     } else if (waited >= mqtt_of(l->client)->host->api_timeout) {
         give_up(l, "it has not replied within js_api_timeout", true);
     } else if (x->piped.call == NULL || mqtt_pipeline_is_overdue(&l->pipe, MQTT_SILENCE)) {
@@ -309,7 +308,7 @@ static void on_reply(void *ctx, const struct mqtt_reply *reply)
 
 /* ---- new messages ---- */
 
-static struct mqtt_capture_lane *lane_for(struct client *c, uint32_t key)
+static struct mqtt_capture_lane *get_or_create_capture_pipeline(struct client *c, uint32_t key)
 {
     struct mqtt_captures *all = &mqtt_of(c)->captures;
     struct mqtt_capture_lane *l = all->lanes;
@@ -318,26 +317,27 @@ static struct mqtt_capture_lane *lane_for(struct client *c, uint32_t key)
     if (l != NULL)
         return l;
     l = must_malloc(sizeof *l);
-    *l = (struct mqtt_capture_lane){.pipe =
-                                        mqtt_pipeline_of(mqtt_of(c)->account, c->conn.loop, &all->publisher),
-                                    .next = all->lanes,
-                                    .client = c,
-                                    .key = key,
-                                    .numbered = (uint32_t)all->count};
+    *l = (struct mqtt_capture_lane){
+        .pipe = mqtt_make_pipeline(mqtt_of(c)->account, c->conn.loop, &all->publisher),
+        .next = all->lanes,
+        .client = c,
+        .key = key,
+        .numbered = (uint32_t)all->count};
     if (mqtt_pipeline_pause(&l->pipe, TICK, on_tick))
         return all->lanes = l;
     free(l);
     return NULL;
 }
 
-/* Returns false on allocation failure, or after the loop has stopped. */
-static bool begin_capture(struct origin *from, struct message *m, struct mqtt_ack *a,
-                          struct mqtt_live_copy how, struct mqtt_captor captor)
+/* Publishes `m`, and makes `a` wait for the stream. Returns false without memory or on a stopped loop. */
+static bool publish_and_await_stream_puback(struct origin *from, struct message *m, struct mqtt_ack *a,
+                                            struct mqtt_live_copy how, struct mqtt_captor captor)
 {
     struct mqtt_captures *all = &mqtt_of(a->client)->captures;
     struct capture *x = must_malloc(sizeof *x);
     struct mqtt_message *copy = mqtt_message_new(m->subject, m->hdr, m->data, 0);
-    struct mqtt_capture_lane *l = copy == NULL ? NULL : lane_for(a->client, captor.stream);
+    struct mqtt_capture_lane *l =
+        copy == NULL ? NULL : get_or_create_capture_pipeline(a->client, captor.stream);
     if (l == NULL) {
         mqtt_message_drop(copy);
         free(x);
@@ -345,7 +345,7 @@ static bool begin_capture(struct origin *from, struct message *m, struct mqtt_ac
     }
     all->count++;
     *x = (struct capture){
-        .piped = mqtt_piped_of(copy, ++l->numbered, sizeof *x), .lane = l, .ack = a, .id = how.id};
+        .piped = mqtt_make_pipeline_entry(copy, ++l->numbered, sizeof *x), .lane = l, .ack = a, .id = how.id};
     if (x->id == 0 && captor.is_clustered)
         x->id = all->publisher + all->count;
     QUEUE_APPEND(&l->pipe, &x->piped, next);
@@ -378,8 +378,8 @@ static bool is_listed(const struct mqtt_settings *settings, slice subject)
     return found;
 }
 
-/* For confirmed_subjects. Only a reply subject in the message itself reaches a stream of another domain or
- * account. A resend would reach the subscribers too, so after a short timeout the client repeats it. */
+/* Publishes on one of the confirmed_subjects. Only the message's own reply subject reaches a stream of
+ * another domain or account. Only the client retries, because a resend reaches the subscribers too. */
 static bool publish_on_confirmed_subject(const struct mqtt_publisher *s, struct message *m,
                                          struct mqtt_ack *a)
 {
@@ -405,7 +405,7 @@ bool mqtt_publish_awaiting_stream(const struct mqtt_publisher *s, struct message
     if ((captor.stream == 0 || !captor.is_certain) && is_listed(&settings, m->subject))
         return publish_on_confirmed_subject(s, m, a);
     if (captor.stream != 0)
-        return begin_capture(s->from, m, a, how, captor);
+        return publish_and_await_stream_puback(s->from, m, a, how, captor);
     if (!how.is_repeat)
         mqtt_deliver_live(s->account, s->loop, s->from, m);
     return true;

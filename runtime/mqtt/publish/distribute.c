@@ -148,7 +148,8 @@ static void start_write(const struct mqtt_publisher *s, slice subject, slice hdr
     if (a != NULL)
         mqtt_ack_wait(a);
     if (!mqtt_write(s->session, mqtt_message_new(subject, hdr, p->payload, 0), flags, on_written, w))
-        on_written(w, &(struct mqtt_message){.subject = subject}, &MQTT_FAILURE(mqtt_why_unsent(s->loop)));
+        on_written(w, &(struct mqtt_message){.subject = subject},
+                   &MQTT_FAILURE(mqtt_request_failure_reason(s->loop)));
 }
 
 /* Stores the message as the retained message of its topic. An empty payload removes the retained message. */
@@ -210,24 +211,24 @@ static bool may_be_reply(const struct mqtt_publisher *s, slice topic)
            !api_guard_reaches_api(d, s->account->account, topic);
 }
 
-/* The live copy of a released QoS 2 message. It follows the stored copy, whose ID shows whether an earlier
- * PUBREL has published it. */
+/* The live copy of a QoS 2 message after its PUBREL. It is published after the stored copy, whose duplicate
+ * check shows whether an earlier PUBREL has published the message. */
 struct release {
     struct mqtt_ack *ack;
     struct mqtt_message *live; /* The live message, with the reply subject in place of the payload. */
     uint64_t id;
 };
 
-static uint64_t release_id(const struct mqtt_publication *p)
+static uint64_t hash_of_qos2_message_id(const struct mqtt_publication *p)
 {
     return hash_bytes(slice_str(p->msg_id), 0) | 1;
 }
 
 /* Returns whether an earlier PUBREL has delivered the message to all but the stream that captures it. */
-static bool was_interrupted(const struct mqtt_publication *p, const struct mqtt_ack *a)
+static bool was_qos2_release_interrupted(const struct mqtt_publication *p, const struct mqtt_ack *a)
 {
     return a != NULL && a->type == CODEC_MQTT_PUBCOMP &&
-           mqtt_interrupted_release_hash(a->session, a->id) == (uint32_t)release_id(p);
+           mqtt_interrupted_release_hash(a->session, a->id) == (uint32_t)hash_of_qos2_message_id(p);
 }
 
 static void on_released(void *ctx, const struct mqtt_message *stored, const struct mqtt_js_response *answer)
@@ -241,7 +242,7 @@ static void on_released(void *ctx, const struct mqtt_message *stored, const stru
     struct message m = {
         .subject = r->live->subject, .reply = r->live->payload, .hdr = r->live->hdr, .data = stored->payload};
     const struct mqtt_live_copy how = {r->id, .is_repeat = answer->duplicate && !a->staged_here};
-    if (answer->outcome == MQTT_DONE && a->staged != 0) /* A failure to retain it has reset `staged`. */
+    if (answer->outcome == MQTT_DONE && a->staged != 0) /* `staged` is 0 if the retained write failed. */
         a->release_mark = (uint32_t)r->id;
     if (answer->outcome == MQTT_DONE && !mqtt_publish_awaiting_stream(&s, &m, a, how))
         mqtt_ack_fail(a, &MQTT_NO_MEMORY);
@@ -273,10 +274,10 @@ static bool write_copy(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_m
     return true;
 }
 
-void mqtt_store_deferred(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy)
+void mqtt_store_deferred_session_copy(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy)
 {
     if (!write_copy(a, s, copy, on_stored, a))
-        mqtt_ack_fail(a, &MQTT_FAILURE(mqtt_why_unsent(s->loop)));
+        mqtt_ack_fail(a, &MQTT_FAILURE(mqtt_request_failure_reason(s->loop)));
 }
 
 /* Stores the copy for sessions, and calls `fn` with the outcome. Returns false on allocation failure. */
@@ -293,7 +294,8 @@ static bool release(const struct mqtt_publisher *s, const struct mqtt_publicatio
                     const struct message *live, struct mqtt_ack *a)
 {
     struct release *r = must_malloc(sizeof *r);
-    *r = (struct release){a, mqtt_message_new(live->subject, live->hdr, live->reply, 0), release_id(p)};
+    *r = (struct release){a, mqtt_message_new(live->subject, live->hdr, live->reply, 0),
+                          hash_of_qos2_message_id(p)};
     if (r->live != NULL && store(s, p, to, a, on_released, r))
         return true;
     mqtt_message_drop(r->live);
@@ -323,7 +325,7 @@ void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publicati
     p.subject = slice_make(to + 11, len - 11);
     p.marks_retain = p.retain && !mqtt_settings_now(s->account->host).no_v5;
     const struct sparkplug kind = sparkplug_of(p.subject);
-    const bool is_birth = kind.birth && !kind.certificate, is_repeat = was_interrupted(&p, a);
+    const bool is_birth = kind.birth && !kind.certificate, is_repeat = was_qos2_release_interrupted(&p, a);
     if (!is_repeat && is_birth && !p.retain)
         publish_birth_certificate(s, &p, p.subject, a);
     if (!is_repeat && !is_birth && p.retain)
@@ -336,8 +338,8 @@ void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publicati
     if (ok && a == NULL)
         publish_unacknowledged(s, &p, slice_make(to, len), &m);
     else if (ok && (is_repeat || a->is_marked))
-        ok = mqtt_publish_awaiting_stream(s, &m, a,
-                                          (struct mqtt_live_copy){release_id(&p), .is_repeat = true});
+        ok = mqtt_publish_awaiting_stream(
+            s, &m, a, (struct mqtt_live_copy){hash_of_qos2_message_id(&p), .is_repeat = true});
     else if (ok && a->type == CODEC_MQTT_PUBCOMP)
         ok = release(s, &p, slice_make(to, len), &m, a);
     else if (ok)

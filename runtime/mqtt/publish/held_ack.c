@@ -27,7 +27,7 @@ static void forward_reply_to_publisher(struct held_ack *h)
     mqtt_held_ack_free(h);
 }
 
-static bool waits_for_copy(const struct mqtt_reply *r)
+static bool must_hold_reply_for_copy(const struct mqtt_reply *r)
 {
     enum { WRONG_STREAM = 10060 }; /* how a Go server or 0.6.0 refuses MQTT_ONLY_COPY_LINE */
     if (slice_starts(r->data, SLICE_LIT("{\"stream\"")))
@@ -43,7 +43,7 @@ static void on_original_ack(void *ctx, const struct mqtt_reply *r)
     buf_slice(&h->ack, r->data);
     if (r->failed != NULL)
         mqtt_held_ack_free(h);
-    else if (h->copy == NULL || !waits_for_copy(r))
+    else if (h->copy == NULL || !must_hold_reply_for_copy(r))
         forward_reply_to_publisher(h);
 }
 

@@ -11,10 +11,10 @@
 #include "mqtt/delivery/edge.h"
 #include "mqtt/core/core.h"
 
-/* This header in a release record (mqtt/upkeep/releases.c) says that the message had no mapped copy. */
+/* In a release record (mqtt/upkeep/releases.c), this header says that no mapped copy was stored. */
 #define MQTT_UNCOPIED "Nmqtt-Uncopied"
-/* A write with this header line is made only for its mapped copy, which does not inherit it. Every stream
- * refuses the write itself, and that refusal is held like a PubAck. */
+/* A write with this header line only makes a server store the mapped copy, which lacks the line. Every stream
+ * refuses the write itself, and the server holds back that refusal like a PubAck. */
 #define MQTT_ONLY_COPY_LINE "Nats-Expected-Stream:.\r\n"
 
 struct held_ack;

@@ -355,7 +355,7 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
     put_line(&hdr, "Nmqtt-Subject:", subject);
     if (said.ptr != subject.ptr)
         put_line(&hdr, "Nmqtt-Mapped:", said);
-    mqtt_put_stage_domain(mqtt_of(c)->account, &hdr);
+    mqtt_put_qos2_domain_header(mqtt_of(c)->account, &hdr);
     codec_out_put(&hdr, lines);
     codec_out_put(&hdr, SLICE_LIT("\r\n"));
     if (!codec_out_ok(&hdr)) {
@@ -478,7 +478,7 @@ static void end_release(struct mqtt_ack *a, struct mqtt_js_response *answer)
 }
 
 /* Retries can reorder the replies, so each release waits for the earlier ones. */
-static void end_loading(struct mqtt_ack *a)
+static void complete_loaded_pubrels_in_order(struct mqtt_ack *a)
 {
     struct client *c = a->client;
     struct mqtt *m = mqtt_of(c);
@@ -494,7 +494,7 @@ static void end_loading(struct mqtt_ack *a)
     net_conn_unhold(&c->conn);
 }
 
-static void on_copy_requested(void *ctx, const struct mqtt_reply *r)
+static void on_mapped_copy_reply(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
     SCOPED_RESPONSE answer;
@@ -502,7 +502,7 @@ static void on_copy_requested(void *ctx, const struct mqtt_reply *r)
     if (r->failed != NULL || answer.outcome == MQTT_TRANSIENT)
         mqtt_ack_fail(a, &answer);
     mqtt_ack_settle(a); /* As in on_release_mark_loaded. NOLINTNEXTLINE(clang-analyzer-unix.Malloc) */
-    end_loading(a);
+    complete_loaded_pubrels_in_order(a);
 }
 
 /* Repeats the write of a message that an earlier PUBREL has stored, for a server that maps it beyond a leaf
@@ -528,8 +528,8 @@ static bool request_mapped_copy(struct mqtt_ack *a, slice id)
                                    .subject = codec_out_slice(&subject),
                                    .hdr = codec_out_slice(&hdr),
                                    .body = staged->data};
-    const bool sent = codec_out_ok(&hdr) &&
-                      mqtt_send_request(a->session->account, a->client->conn.loop, &q, on_copy_requested, a);
+    const bool sent = codec_out_ok(&hdr) && mqtt_send_request(a->session->account, a->client->conn.loop, &q,
+                                                              on_mapped_copy_reply, a);
     if (sent)
         mqtt_ack_wait(a);
     else
@@ -553,7 +553,7 @@ static void on_release_mark_loaded(void *ctx, const struct mqtt_reply *r)
                        request_mapped_copy(a, answer.message.data);
     mqtt_ack_settle(a); /* The wait for the staged message is still open, so `a` lives on. */
     if (!waits)
-        end_loading(a); /* NOLINT(clang-analyzer-unix.Malloc) */
+        complete_loaded_pubrels_in_order(a); /* NOLINT(clang-analyzer-unix.Malloc) */
 }
 
 /* Handles a QoS 2 message loaded for a PUBREL. An earlier connection may have begun to release it. */
@@ -564,7 +564,7 @@ static void on_loaded(void *ctx, const struct mqtt_reply *r)
     const bool may_have_mark = mqtt_parse_response(r, a->loaded) && a->loaded->has_message && !a->staged_here;
     if (!may_have_mark ||
         !load_staged(a, mqtt_release_mark_subject(&a->loaded->message, &subject), on_release_mark_loaded))
-        end_loading(a);
+        complete_loaded_pubrels_in_order(a);
 }
 
 void mqtt_on_pubrel(struct client *c, uint16_t id)
@@ -660,7 +660,8 @@ void mqtt_stamp_publisher(struct account *a, const struct client *c, slice subje
         return;
     const bool is_named = c != NULL && c->stamp != NULL && stamp_applies_to_subject(share, subject);
     struct codec_out stamped = {.grow = array_grow_out};
-    stamp_put_lines(&stamped, codec_out_slice(lines), is_named ? slice_str(c->stamp) : SLICE_EMPTY);
+    stamp_copy_headers_replacing_stamp(&stamped, codec_out_slice(lines),
+                                       is_named ? slice_str(c->stamp) : SLICE_EMPTY);
     free(lines->ptr);
     *lines = stamped;
 }
@@ -702,31 +703,32 @@ static void map_and_publish(struct client *c, const struct codec_mqtt_publish *p
         send_acks(c); /* A refused message is acknowledged too. */
 }
 
-static bool names_checked_reply(const struct client *c, slice properties)
+static bool has_response_topic_to_authorize(const struct client *c, slice properties)
 {
     struct codec_mqtt_property topic;
     return properties.len > 0 && c->principal.perms != NULL &&
            mqtt_property_find(properties, CODEC_MQTT_RESPONSE_TOPIC, &topic);
 }
 
-bool mqtt_awaits_peers(struct client *c, slice subject, slice properties)
+bool mqtt_response_topic_check_awaits_peer(struct client *c, slice subject, slice properties)
 {
     SCOPED_OUT lines = {.grow = array_grow_out}, reply = MUST_OUT;
-    if (!names_checked_reply(c, properties))
+    if (!has_response_topic_to_authorize(c, properties))
         return false;
     mqtt_properties_read(properties, 0, &lines, &reply);
-    return client_awaits_peers(c, subject, codec_out_slice(&reply));
+    return client_must_wait_for_reply_subject_check(c, subject, codec_out_slice(&reply));
 }
 
-bool mqtt_wait_for_peers(struct client *c, const struct codec_mqtt_publish *p)
+bool mqtt_pause_for_response_topic_check(struct client *c, const struct codec_mqtt_publish *p)
 {
-    if (!names_checked_reply(c, p->properties))
+    if (!has_response_topic_to_authorize(c, p->properties))
         return false;
     slice topic = topic_of(c, p);
     if (topic.len == 0)
         return true; /* The connection is closed. */
     uint8_t *text = must_malloc(MQTT_SUBJECT_ROOM(topic.len));
-    bool waits = mqtt_awaits_peers(c, slice_make(text, mqtt_subject_of(topic, false, text)), p->properties);
+    bool waits = mqtt_response_topic_check_awaits_peer(
+        c, slice_make(text, mqtt_subject_of(topic, false, text)), p->properties);
     free(text);
     if (waits)
         net_conn_pause(&c->conn, c->conn.loop->now + MQTT_VERDICT_POLL);

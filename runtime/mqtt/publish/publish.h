@@ -40,8 +40,8 @@ struct mqtt_publisher {
  * writes. */
 void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publication *p, struct mqtt_ack *a);
 
-/* Stores the copy that mqtt_capture_defer_session_copy took, and lets `a` wait. Takes the reference. */
-void mqtt_store_deferred(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy);
+/* Stores the copy that mqtt_capture_defer_session_copy deferred, and makes `a` wait. Takes the reference. */
+void mqtt_store_deferred_session_copy(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy);
 
 /* [loop] Passes a live copy to the account's subscribers. */
 void mqtt_deliver_live(struct mqtt_account *a, struct net_loop *l, struct origin *from, struct message *m);
@@ -59,15 +59,15 @@ bool mqtt_publish_awaiting_stream(const struct mqtt_publisher *s, struct message
 bool mqtt_capture_defer_session_copy(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy);
 
 /* publish.c: applies the account's `stamp_publisher` to the header lines of a message. `c` is NULL for a will
- * whose connection has closed, because other users can write the record that has kept it. */
+ * that comes from a session record, because other users can write to that record. */
 void mqtt_stamp_publisher(struct account *a, const struct client *c, slice subject, struct codec_out *lines);
 
 /* publish.c: returns whether the check of the response topic among these properties has to wait for a peer
- * (client_awaits_peers). Call it again after MQTT_VERDICT_POLL. */
-bool mqtt_awaits_peers(struct client *c, slice subject, slice properties);
+ * (client_must_wait_for_reply_subject_check). Call it again after MQTT_VERDICT_POLL. */
+bool mqtt_response_topic_check_awaits_peer(struct client *c, slice subject, slice properties);
 #define MQTT_VERDICT_POLL (NS_PER_SECOND / 1000)
 /* Pauses the connection while a response topic's check awaits a peer. Returns true to parse `p` again. */
-bool mqtt_wait_for_peers(struct client *c, const struct codec_mqtt_publish *p);
+bool mqtt_pause_for_response_topic_check(struct client *c, const struct codec_mqtt_publish *p);
 void mqtt_on_publish(struct client *c, const struct codec_mqtt_publish *p);
 /* Counts a message and returns whether the client may publish it. Logs a refusal. */
 bool mqtt_admit(struct client *c, struct message *m);
@@ -96,7 +96,7 @@ struct mqtt_will *mqtt_will_new(const struct codec_mqtt_connect *p);
 /* Publishes and frees s->will if it is due, unless its user may no longer publish it. */
 void mqtt_will_settle(struct mqtt_session *s);
 /* Returns whether only another site can check the user of the session's will. */
-bool mqtt_will_is_of_other_site(const struct mqtt_session *s);
+bool mqtt_will_needs_remote_login_check(const struct mqtt_session *s);
 /* Returns whether an account is being loaded, without which the will's user cannot be checked. The will may
  * be NULL. */
 bool mqtt_will_awaits_account(const struct mqtt_host *h, const struct mqtt_will *w);

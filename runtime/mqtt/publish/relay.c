@@ -97,15 +97,15 @@ static void write_waiting(struct mqtt_relay *r)
                        on_written, a)) {
             r->writing++;
         } else {
-            warn(r, mqtt_why_unsent(r->session->loop));
+            warn(r, mqtt_request_failure_reason(r->session->loop));
             end_arrival(a);
         }
     }
 }
 
-/* Notes a message of another domain, and returns false if it is a repeat. A publisher's retries for its own
- * domain arrive here too. */
-static bool note_foreign_message(struct mqtt_relay *r, const struct arrival *a, int64_t now)
+/* Records the number of a message from another domain, and returns false for a repeat. Repeats occur because
+ * a publisher's retries for its own domain arrive here too. */
+static bool record_foreign_message_if_new(struct mqtt_relay *r, const struct arrival *a, int64_t now)
 {
     if (now >= r->sweep_at) {
         r->sweep_at = now + QUEUE_NUMBERS_SWEEP;
@@ -130,8 +130,8 @@ static void on_lookup(void *ctx, const struct mqtt_reply *reply)
     write_waiting(r);
 }
 
-/* Requests the ID of $MQTT_msgs, which ordered writes must name. A server with MQTT gets it by pings. */
-static void look_up_store(struct mqtt_relay *r)
+/* Requests the ID of $MQTT_msgs, which ordered writes need. A server with MQTT learns it from pings. */
+static void request_msgs_stream_id(struct mqtt_relay *r)
 {
     struct mqtt_account *a = r->session->account;
     struct mqtt_request q = MQTT_LINK_LOOKUP;
@@ -144,17 +144,17 @@ static void run_arrival(struct net_task *task, struct net_loop *l)
 {
     struct arrival *a = CONTAINER_OF(task, struct arrival, task);
     struct mqtt_relay *r = a->relay;
-    if (!a->is_local && !note_foreign_message(r, a, l->now)) {
+    if (!a->is_local && !record_foreign_message_if_new(r, a, l->now)) {
         end_arrival(a);
         return;
     }
     QUEUE_APPEND(r, a, next);
-    look_up_store(r);
+    request_msgs_stream_id(r);
     write_waiting(r);
 }
 
-/* [any loop] Posts a copy of the message. One with an `order` is from another domain, and its copy stays in
- * this one. Returns false after a warning. */
+/* [any loop] Posts a copy of the message to the relay's loop. A message with an `order` is from another
+ * domain, and its copy is not forwarded further. On failure, logs a warning and returns false. */
 static bool post(struct mqtt_relay *r, slice subject, const struct message *m,
                  const struct queue_order *order)
 {
@@ -219,7 +219,8 @@ bool mqtt_relay_publish_once(struct mqtt_account *a, struct delivery *d, const s
     return !copy->held->is_refused;
 }
 
-static bool write_local(struct mqtt_relay_hook *hook, struct net_loop *l, const struct mqtt_relay_copy *copy)
+static bool relay_message_from_own_domain(struct mqtt_relay_hook *hook, struct net_loop *l,
+                                          const struct mqtt_relay_copy *copy)
 {
     struct mqtt_relay *r = CONTAINER_OF(hook, struct mqtt_relay, hook);
     return (r->session->account->link.store != 0 || copy->held != NULL) && post_copy(r, l, copy);
@@ -262,7 +263,7 @@ void mqtt_relay_new(struct mqtt_account *a)
     a->relay = new_relay(a, &a->host->clients->loops->loops[0]);
 }
 
-bool mqtt_relay_take(struct mqtt_account *a, struct net_loop *l, const struct mqtt_relay_copy *copy)
+bool mqtt_relay_accept_copy(struct mqtt_account *a, struct net_loop *l, const struct mqtt_relay_copy *copy)
 {
     return post_copy(a->relay, l, copy);
 }
@@ -273,7 +274,7 @@ void mqtt_relay_start(struct mqtt_account *a, struct net_loop *l)
     if (r == NULL)
         return;
     r->hook.offer = a->host->alone ? NULL : offer;
-    r->hook.write = write_local;
+    r->hook.write = relay_message_from_own_domain;
     r->is_clustered = mqtt_settings_now(a->host).is_clustered;
     r->numbers.seed = a->host->seed;
     if (mqtt_relay_hook_add(&r->hook, a->account, &l->reader))

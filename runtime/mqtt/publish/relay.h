@@ -23,7 +23,7 @@ void mqtt_relay_start(struct mqtt_account *a, struct net_loop *l);
 /* [any] Sets a->relay on a host that only relays. */
 void mqtt_relay_new(struct mqtt_account *a);
 /* [any loop] Returns whether the account's relay will write the copy. A reply subject then gets a PubAck. */
-bool mqtt_relay_take(struct mqtt_account *a, struct net_loop *l, const struct mqtt_relay_copy *copy);
+bool mqtt_relay_accept_copy(struct mqtt_account *a, struct net_loop *l, const struct mqtt_relay_copy *copy);
 /* [any loop] Publishes a copy once, for an account without a relay. The publisher's PubAck waits for it. */
 bool mqtt_relay_publish_once(struct mqtt_account *a, struct delivery *d, const struct mqtt_relay_copy *copy);
 /* Returns the number of messages that wait. `r` may be NULL. */

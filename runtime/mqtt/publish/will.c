@@ -134,18 +134,18 @@ static void drop_will(struct mqtt_session *s)
     s->will = NULL;
 }
 
-bool mqtt_will_is_of_other_site(const struct mqtt_session *s)
+bool mqtt_will_needs_remote_login_check(const struct mqtt_session *s)
 {
     if (s->will == NULL)
         return false;
-    struct login_record_check check = mqtt_will_check(s->account, s->will);
+    struct login_record_check check = mqtt_will_make_login_check(s->account, s->will);
     return login_record_refusal(&check) == NULL && check.incomplete;
 }
 
 /* Checks the login of a will whose connection has ended, and logs a refusal or an incomplete check. */
 static bool is_still_allowed(const struct mqtt_session *s, const struct mqtt_will *w)
 {
-    struct login_record_check check = mqtt_will_check(s->account, w);
+    struct login_record_check check = mqtt_will_make_login_check(s->account, w);
     const char *refusal = login_record_refusal(&check);
     check.incomplete = check.incomplete && w->site_verdict == MQTT_SITE_SILENT;
     if (refusal == NULL && w->site_verdict == MQTT_SITE_REFUSES)

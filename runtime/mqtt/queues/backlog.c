@@ -478,8 +478,8 @@ enum store_rc queue_drop_withheld(struct queues *t, struct queue *q,
 
 static bool deliver(struct queues *t, const struct queue *q, const struct store_msg *m, uint64_t number)
 {
-    const uint64_t numbers[] = {q->reader.ticket, m->seq, number, queue_forwards(q) ? (uint64_t)m->ts : 0,
-                                q->newest};
+    const uint64_t numbers[] = {q->reader.ticket, m->seq, number,
+                                queue_is_forwarding(q) ? (uint64_t)m->ts : 0, q->newest};
     uint8_t room[160], digits[20];
     struct codec_out reply = codec_out_on(room, sizeof room);
     codec_out_put(&reply, SLICE_LIT("$JS.ACK." QUEUES_STREAM "."));
@@ -517,7 +517,7 @@ enum store_rc queue_send(struct queues *t, struct queue *q)
         const struct queue_item *item = queue_item_at(q, r->sent);
         rc = store_load(stream_store(t->stream), item->seq, &m);
         if (rc == STORE_NOT_FOUND || rc == STORE_EOF ||
-            (rc == STORE_OK && queue_forwards(q) && queue_omits_contents(q, m.hdr)))
+            (rc == STORE_OK && queue_is_forwarding(q) && queue_follower_already_has_message(q, m.hdr)))
             m = (struct store_msg){.seq = item->seq};
         else if (rc != STORE_OK)
             return rc;

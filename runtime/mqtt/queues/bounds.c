@@ -38,10 +38,10 @@ void queue_note_drop(struct queues *t, struct queue *q)
     queue_watch(t, q);
 }
 
-/* Returns the words that precede the queue's label in a message. */
+/* Returns the words that precede the queue's label in a log message. */
 static const char *queue_kind_text(const struct queue *q)
 {
-    return queue_forwards(q)              ? "the queue for"
+    return queue_is_forwarding(q)         ? "the queue for"
            : q->group == NULL             ? "session"
            : q->group->consumer[0] == '$' ? "a shared subscription to"
                                           : "a session's consumer of";
@@ -77,7 +77,7 @@ static bool is_offline(const struct queues *t, const struct queue *q)
 static bool drops_when_store_is_full(const struct queues *t, const struct queue *q)
 {
     const bool is_behind = queue_messages(q) > q->reader.sent;
-    if (queue_forwards(q))
+    if (queue_is_forwarding(q))
         return q->reader.link == NULL || t->now - q->reader.progress_at >= QUEUES_TICK ||
                (is_behind && t->now - q->behind_at >= QUEUES_TICK);
     return t->term.limits.give_way &&
@@ -113,9 +113,9 @@ static const char *exceeded(const struct queues *t, const struct queue *q, uint6
         waiting -= spared < waiting ? spared : waiting;
         bytes = waiting * average;
     }
-    if (l->messages > 0 && waiting > l->messages && !queue_forwards(q))
+    if (l->messages > 0 && waiting > l->messages && !queue_is_forwarding(q))
         return "max_queued_messages is reached";
-    if (l->bytes > 0 && bytes > l->bytes && !queue_forwards(q))
+    if (l->bytes > 0 && bytes > l->bytes && !queue_is_forwarding(q))
         return "max_queued_bytes is reached";
     return q->excess > 0 ? "the store is nearly full" : NULL;
 }
@@ -339,7 +339,7 @@ static uint64_t allowance_of(struct queues_share s)
 static uint64_t kept_bytes(const struct queues *t, struct queues_room room, const struct queues_share *nearer)
 {
     uint64_t half = nearer != NULL ? nearer->limit / 2 : room.is_disk ? 0 : room.limit / 2;
-    half = t->term.limits.give_way ? half : 0; /* No room is kept for forwarding queues alone. */
+    half = t->term.limits.give_way ? half : 0; /* Forwarding queues alone reserve no room. */
     return t->term.relief.claim < half ? t->term.relief.claim : half;
 }
 
@@ -422,7 +422,7 @@ static uint64_t bytes_held(const struct queue *q)
     return queue_bytes(q) + q->withheld.bytes;
 }
 
-bool queues_name_largest(const struct queues *t, struct codec_out *out)
+bool queues_describe_largest_if_store_fills(const struct queues *t, struct codec_out *out)
 {
     enum { NAMED = 3, LABEL_SHOWN = 40 };
     const struct queue *largest[NAMED + 1] = {NULL};

@@ -32,7 +32,7 @@ static void encode(const struct queue *q, struct byte_buf *b)
                                            .has_position = true,
                                            .position = f->position});
     }
-    queue_spec_end(b, &spec);
+    queue_spec_append_long_read_rules(b, &spec);
 }
 
 static void set_entry_size(struct queues *t, struct queue *q, size_t body)

@@ -21,27 +21,27 @@ bool queue_label_is_forwarding(slice label, slice name)
 
 bool queue_forwards_to_domain(const struct queue *q)
 {
-    return queue_forwards(q) && q->label.ptr[0] == MQTT_TARGET_DOMAIN;
+    return queue_is_forwarding(q) && q->label.ptr[0] == MQTT_TARGET_DOMAIN;
 }
 
-static bool has_passed_target(slice hdr, slice target)
+static bool was_forwarded_through(slice hdr, slice target)
 {
     slice via;
     return codec_headers_get_unchecked(hdr, SLICE_LIT(QUEUES_VIA), &via) && via.len > 0 &&
            memmem(via.ptr, via.len, target.ptr, target.len) != NULL;
 }
 
-bool queue_omits_contents(const struct queue *q, slice hdr)
+bool queue_follower_already_has_message(const struct queue *q, slice hdr)
 {
-    return has_passed_target(hdr, slice_first(q->label, MQTT_TARGET)) ||
+    return was_forwarded_through(hdr, slice_first(q->label, MQTT_TARGET)) ||
            (queue_forwards_to_domain(q) && slice_starts(hdr, SLICE_LIT(MQTT_SYNCED_HEAD)));
 }
 
-bool queues_forwarded_from_here(const struct queues *t, slice hdr)
+bool queues_was_forwarded_from_this_domain(const struct queues *t, slice hdr)
 {
     char own[MQTT_TARGET] = {MQTT_TARGET_DOMAIN};
     memcpy(own + 1, t->address + sizeof QUEUES_ADDRESS - 1, MQTT_NAME_HASH);
-    return has_passed_target(hdr, slice_make(own, sizeof own));
+    return was_forwarded_through(hdr, slice_make(own, sizeof own));
 }
 
 uint64_t queues_term(const struct queues *t)
@@ -65,15 +65,15 @@ void queues_report_followers(const struct queues *t, void (*fn)(void *ctx, slice
              LOG_SLICE(queue_order_write(&(struct queue_order){.store = t->store}, order)), 0);
     for (const struct queue *q = t->term.followers > 0 ? table_item_after(&t->term.queues, NULL) : NULL;
          q != NULL; q = table_item_after(&t->term.queues, &q->item)) {
-        if (queue_forwards(q))
+        if (queue_is_forwarding(q))
             fn(ctx, slice_first(q->label, MQTT_TARGET), slice_str(reply));
     }
 }
 
-bool queues_have_follower(struct queues *t, slice name)
+bool queues_have_forwarding_queue(struct queues *t, slice name)
 {
     const struct queue *q = queue_find(t, name);
-    return q != NULL && queue_forwards(q);
+    return q != NULL && queue_is_forwarding(q);
 }
 
 bool queues_delete_empty_account_queues(struct queues *t, int64_t now)
@@ -84,7 +84,7 @@ bool queues_delete_empty_account_queues(struct queues *t, int64_t now)
     t->now = now;
     EACH_QUEUE(t, q)
     {
-        if (!queue_forwards(q) || queue_forwards_to_domain(q))
+        if (!queue_is_forwarding(q) || queue_forwards_to_domain(q))
             continue;
         if (t->state != QUEUES_SERVING || queue_messages(q) > 0) {
             are_left = true;

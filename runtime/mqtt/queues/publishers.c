@@ -55,7 +55,7 @@ bool queues_publish(struct queues *t, const struct stream_publish *publish, int6
     slice reply = publish->message.reply;
     t->now = now;
     if (!queue_order_read(reply, &o))
-        return queues_forwarded_from_here(t, publish->message.hdr) || store(t, publish, false);
+        return queues_was_forwarded_from_this_domain(t, publish->message.hdr) || store(t, publish, false);
     bool is_home = o.store == t->store;
     /* An account that imports the messages gets both the publisher's write and the relay's. */
     if (!is_home && (queue_order_is_relayed(reply, t->store) ||

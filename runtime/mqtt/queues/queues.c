@@ -37,8 +37,8 @@ struct queue *queue_slot(struct queues *t, slice name)
 
 void queue_clear(struct queues *t, struct queue *q)
 {
-    t->term.followers -= queue_forwards(q);
-    t->term.followers_have_changed |= queue_forwards(q);
+    t->term.followers -= queue_is_forwarding(q);
+    t->term.followers_have_changed |= queue_is_forwarding(q);
     queue_forget(t, q);
     queue_remove_filters(t, q);
     t->term.count -= !q->deleted && q->group == NULL;
@@ -137,7 +137,7 @@ static bool is_message_needed(struct stream_holder *h, uint64_t seq, slice subje
         return t->has_entries;
     }
     return !filter_index_each(t->term.filters, subject, filter_releases_message, &m) ||
-           (t->term.pins > 0 && queues_have_pinned(t, seq));
+           (t->term.pins > 0 && queues_have_pinned_message(t, seq));
 }
 
 /* Returns true if retention need not keep the message for this consumer, because the consumer's queue has
@@ -393,7 +393,7 @@ static int64_t leader_turn(struct queues *t, struct queue_limits limits)
     }
     term->limits.give_way = limits.give_way;
     queues_send_replies(t, &term->replies, visible, t->now);
-    /* The queues wait while a removal may fail, because they would not return to the skipped messages. */
+    /* The queues pause while a purge or delete may be undone, or they would skip the restored messages. */
     if (stream_removal_may_fail(t->stream))
         return t->now + REMOVAL_POLL;
     enum store_rc evicting = queues_evict(t);

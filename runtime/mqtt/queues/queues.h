@@ -87,9 +87,9 @@ bool queues_report_filters(const struct queues *);
 int64_t queues_turn(struct queues *, bool leads, struct queue_limits, int64_t now);
 /* Returns false if the stream must refuse messages, to leave the rest of the store to session records. */
 bool queues_admit(const struct queues *);
-/* Returns true if the stream holds more than is left of the store, and will make it refuse publishers. It
- * then appends the names and sizes of the largest queues. */
-bool queues_name_largest(const struct queues *, struct codec_out *);
+/* Returns true if the stream is larger than the store's free space, and will cause publishers to be refused.
+ * It then appends the names and sizes of the largest queues. */
+bool queues_describe_largest_if_store_fills(const struct queues *, struct codec_out *);
 
 /* ---- forwarding ---- */
 
@@ -100,7 +100,7 @@ bool queues_followers_have_changed(struct queues *);
 /* Calls `fn` with the target of each forwarding queue, and with a reply subject that names this store. */
 void queues_report_followers(const struct queues *, void (*fn)(void *ctx, slice target, slice own_reply),
                              void *ctx);
-bool queues_have_follower(struct queues *, slice name);
+bool queues_have_forwarding_queue(struct queues *, slice name);
 /* Deletes the forwarding queues of accounts that hold no message. Returns whether others are left. */
 bool queues_delete_empty_account_queues(struct queues *, int64_t now);
 

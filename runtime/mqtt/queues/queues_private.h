@@ -179,7 +179,7 @@ enum queues_state {
  * state becomes stale. */
 struct queues_term {
     struct table queues, links, publishers;
-    struct table uploads; /* The requests that arrive in parts, and their memory. */
+    struct table uploads; /* The requests whose parts are still arriving. */
     size_t upload_bytes;
     struct filter_index *filters;
     /* The numbers of session queues and of group queues, without deleted ones. */
@@ -282,7 +282,7 @@ static inline bool queues_are_limited(const struct queues *t)
     return t->term.limits.messages > 0 || t->term.limits.bytes > 0;
 }
 
-static inline bool queue_forwards(const struct queue *q)
+static inline bool queue_is_forwarding(const struct queue *q)
 {
     return q->session == QUEUE_FOLLOWER && !q->deleted && q->label.len > QUEUE_NAME;
 }
@@ -324,7 +324,7 @@ bool queue_delivers(struct queues *, const struct queue *, uint64_t seq, slice s
 /* Returns whether a paused filter of the queue holds the message. */
 bool queue_withholds(struct queues *, const struct queue *, uint64_t seq, slice subject);
 /* Returns whether a queue keeps the message in the stream by a QUEUES_PIN filter. */
-bool queues_have_pinned(struct queues *, uint64_t seq);
+bool queues_have_pinned_message(struct queues *, uint64_t seq);
 /* Returns the queue's filter for this spec, or NULL. */
 struct queue_filter *queue_filter_find(const struct queue *, const struct queue_filter_spec *);
 /* Raises the positions of the filters that are not paused to just before the queue's oldest message, and
@@ -423,14 +423,14 @@ void queues_forget_publishers(struct queues *);
 /* Returns whether a forwarding queue may have this label and name. */
 bool queue_label_is_forwarding(slice label, slice name);
 bool queue_forwards_to_domain(const struct queue *);
-/* Returns whether a forwarding queue delivers the message without contents, because the receiver has it. */
-bool queue_omits_contents(const struct queue *, slice hdr);
+/* Returns whether a forwarding queue's reader has the message already, and so gets it without contents. */
+bool queue_follower_already_has_message(const struct queue *, slice hdr);
 /* Returns whether a message with these headers has been forwarded from this domain. */
-bool queues_forwarded_from_here(const struct queues *, slice hdr);
+bool queues_was_forwarded_from_this_domain(const struct queues *, slice hdr);
 
 /* ---- groups.c ---- */
 
-/* Returns whether an unsent message has expired. Trimming does not reach one that is behind the front. */
+/* Returns whether an unsent message has expired. Trimming removes expired ones only from the front. */
 bool queue_has_expired_unsent(const struct queues *, const struct queue *);
 /* These count the messages that wait and have not expired: those of a queue, or those that a consumer has yet
  * to deliver. They change nothing, and return false if they would have to read the disk or too many messages.

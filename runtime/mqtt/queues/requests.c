@@ -228,7 +228,7 @@ static void put_reply_key(struct queues *t, const struct queue *q, struct byte_b
 {
     uint8_t key[QUEUES_REPLY_KEY];
     char hex[2 * sizeof key + 1];
-    if (!queue_forwards(q) || queue_forwards_to_domain(q) ||
+    if (!queue_is_forwarding(q) || queue_forwards_to_domain(q) ||
         !t->sink.reply_key(t->sink.ctx, slice_first(q->label, MQTT_TARGET), key))
         return;
     buf_slice(b, SLICE_LIT(",\"key\":\""));
@@ -302,7 +302,7 @@ static void on_open(struct queues *t, const struct stream_message *m)
     }
     const struct queue *q = queue_find(t, spec.name);
     bool creates = q == NULL || q->session != spec.session;
-    if (q != NULL && queue_forwards(q)) /* A client's ID may equal the label of a forwarding queue. */
+    if (q != NULL && queue_is_forwarding(q)) /* A client's ID may equal the label of a forwarding queue. */
         refuse(t, m->reply, QUEUE_BAD_REQUEST, "the name is that of a forwarding queue", 0);
     else if (q != NULL && spec.fence < q->fence)
         refuse(t, m->reply, QUEUE_FENCED, "the session was taken over", q->fence);
@@ -384,7 +384,8 @@ static void on_request_part(struct queues *t, const struct stream_message *m)
 
 /* Writes the label and the name of the forwarding queue for a hub without a domain. The name of the bridge
  * begins with the hub's alias (mqtt/delivery/bridge.h). */
-static slice alias_label(slice bridge, char label[QUEUE_LABEL_MAX], char name[QUEUE_NAME])
+static slice format_queue_label_for_hub_alias(slice bridge, char label[QUEUE_LABEL_MAX],
+                                              char name[QUEUE_NAME])
 {
     snprintf(label, QUEUE_LABEL_MAX, "%c%.8s hub without a domain", MQTT_TARGET_DOMAIN,
              (const char *)bridge.ptr);
@@ -398,24 +399,24 @@ static void on_follow_request(struct queues *t, const struct stream_message *m)
 {
     struct queue_spec spec;
     char inbox[MQTT_BRIDGE_SUBJECT_MAX], label[QUEUE_LABEL_MAX], name[QUEUE_NAME];
-    const slice bridge = mqtt_bridge_of(m->reply, MQTT_BRIDGE_OUT);
+    const slice bridge = mqtt_bridge_name_in_subject(m->reply, MQTT_BRIDGE_OUT);
     bool is_valid = m->data.len > 0 && queue_spec_read(m->data, &spec) &&
                     queue_label_is_forwarding(spec.label, spec.name);
     if (is_valid && bridge.len > 0)
         spec.inbox = mqtt_bridge_wrap(spec.inbox, MQTT_BRIDGE_OUT, (const char *)bridge.ptr, inbox);
     if (is_valid && bridge.len > 0 && memcmp(spec.label.ptr + 1, bridge.ptr, MQTT_NAME_HASH) != 0) {
-        spec.label = alias_label(bridge, label, name);
+        spec.label = format_queue_label_for_hub_alias(bridge, label, name);
         spec.name = slice_make(name, sizeof name);
         is_valid = queue_label_is_forwarding(spec.label, spec.name);
     }
     is_valid = is_valid && spec.inbox.len > 0 && spec.inbox.len <= QUEUE_INBOX_MAX;
     const struct queue *q = is_valid ? queue_find(t, spec.name) : NULL;
     if (!is_valid ||
-        (q != NULL ? !queue_forwards(q) : !spec.may_create || !t->sink.may_forward(t->sink.ctx))) {
+        (q != NULL ? !queue_is_forwarding(q) : !spec.may_create || !t->sink.may_forward(t->sink.ctx))) {
         refuse(t, m->reply, QUEUE_BAD_REQUEST, "bad request", 0);
         return;
     }
-    /* A new key precedes the queue's entry in the log, so it is durable when the reply names it. */
+    /* The key's secret is logged before the queue's entry, so it is durable when the reply is sent. */
     if (spec.label.ptr[0] == MQTT_TARGET_ACCOUNT &&
         !t->sink.reply_key(t->sink.ctx, slice_first(spec.label, MQTT_TARGET),
                            (uint8_t[QUEUES_REPLY_KEY]){0})) {
@@ -430,18 +431,18 @@ static void on_follow_request(struct queues *t, const struct stream_message *m)
 /* Returns whether the ack has come over another bridge than `follow` did. Deliveries may then be lost. */
 static bool has_changed_bridge(const struct queue_reader *r, slice reply)
 {
-    return reply.len > 0 && !slice_eq(mqtt_bridge_of(reply, MQTT_BRIDGE_OUT),
-                                      mqtt_bridge_of(r->link->item.key, MQTT_BRIDGE_OUT));
+    return reply.len > 0 && !slice_eq(mqtt_bridge_name_in_subject(reply, MQTT_BRIDGE_OUT),
+                                      mqtt_bridge_name_in_subject(r->link->item.key, MQTT_BRIDGE_OUT));
 }
 
 /* Finds the queue that an ack is for. A hub that is known only by an alias does not know its queue's name. */
 static struct queue *find_acknowledged_queue(struct queues *t, slice name, slice reply)
 {
     char label[QUEUE_LABEL_MAX], alias[QUEUE_NAME];
-    const slice bridge = mqtt_bridge_of(reply, MQTT_BRIDGE_OUT);
+    const slice bridge = mqtt_bridge_name_in_subject(reply, MQTT_BRIDGE_OUT);
     if (bridge.len == 0)
         return queue_find(t, name);
-    alias_label(bridge, label, alias);
+    format_queue_label_for_hub_alias(bridge, label, alias);
     struct queue *q = queue_find(t, slice_make(alias, sizeof alias));
     return q != NULL ? q : queue_find(t, name);
 }
@@ -495,11 +496,11 @@ static void on_delete(struct queues *t, const struct stream_message *m)
     }
 }
 
-/* Handles a request to delete a queue unless its session is connected, or it is a forwarding queue. */
+/* Handles `sweep`, which deletes a queue unless its session is connected or it is a forwarding queue. */
 static void on_sweep(struct queues *t, const struct stream_message *m)
 {
     const struct queue *q = queue_find(t, slice_first(m->data, QUEUE_NAME));
-    if (q != NULL && (q->reader.link != NULL || queue_forwards(q)))
+    if (q != NULL && (q->reader.link != NULL || queue_is_forwarding(q)))
         refuse(t, m->reply, QUEUE_FENCED, "the session is connected", q->fence);
     else
         on_delete(t, m);
@@ -523,7 +524,7 @@ static void on_info(struct queues *t, const struct stream_message *m)
     reply_now(t, m->reply, &b);
 }
 
-static void on_unexpired_request(struct queues *t, const struct stream_message *m)
+static void on_count_unexpired_request(struct queues *t, const struct stream_message *m)
 {
     struct holder_consumer c;
     struct byte_buf b = {0};
@@ -577,18 +578,18 @@ static void on_flush(struct queues *t, const struct stream_message *m)
                 &(struct queue_reply){.to = m->reply, .data = SLICE_LIT("{\"success\":true}")});
 }
 
-static void on_uncaptured_request(struct queues *t, const struct stream_message *m)
+static void confirm_if_no_stream_captures_subject(struct queues *t, const struct stream_message *m)
 {
     if (!codec_subject_is_literal(m->data) || !t->sink.captures(t->sink.ctx, m->data))
         send_reply(t, &(struct queue_reply){.to = m->reply, .data = SLICE_LIT("{\"success\":true}")});
 }
 
-static void on_message_id_reply(struct queues *t, const struct stream_message *m)
+static void on_message_id_request(struct queues *t, const struct stream_message *m)
 {
     struct byte_buf b = {0};
     put_number(&b, "{\"seq\":", stream_last_expiring_id_seq(t->stream));
     put_number(&b, ",\"newest\":", stream_visible(t->stream));
-    if (m->data.len > 0 && stream_knows_id(t->stream, m->data))
+    if (m->data.len > 0 && stream_has_durable_msg_id(t->stream, m->data))
         buf_slice(&b, SLICE_LIT(",\"duplicate\":true"));
     reply_now(t, m->reply, &b);
 }
@@ -604,12 +605,12 @@ bool queues_request(struct queues *t, const struct stream_message *m, int64_t no
                  {"flush", on_flush},
                  {"ping", on_ping},
                  {"info", on_info},
-                 {"unexpired", on_unexpired_request},
+                 {"unexpired", on_count_unexpired_request},
                  {"whole", on_restore_complete},
                  {"sweep", on_sweep},
-                 {"uncaptured", on_uncaptured_request},
+                 {"uncaptured", confirm_if_no_stream_captures_subject},
                  {"follow", on_follow_request},
-                 {"id", on_message_id_reply},
+                 {"id", on_message_id_request},
                  {"part", on_request_part}};
     if (t->state != QUEUES_SERVING)
         return false;

@@ -14,6 +14,7 @@
 #include "mqtt/hooks.h"
 
 /* Returns whether the write may be stored, and then notes its writer. An unordered write always passes. */
-bool retained_fence_admits(struct mqtt_writers *fence, slice subject, slice reply, int64_t now);
+bool retained_fence_admit_write_unless_late(struct mqtt_writers *fence, slice subject, slice reply,
+                                            int64_t now);
 
 #endif

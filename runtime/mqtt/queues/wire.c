@@ -15,8 +15,7 @@ enum {
     FLAG_RESUMES = 8,
     FLAG_RESTRICTED = 16,
     FLAG_INHERITS = 32,
-    FLAG_RULES =
-        64 /* The subject is RULES_PREFIX and a piece of long rules, with two letters for each byte. */
+    FLAG_RULES = 64 /* The subject is RULES_PREFIX and a chunk of the read rules, two letters per byte. */
 };
 
 #define RULES_PREFIX "$MQTT.rules."
@@ -50,7 +49,7 @@ bool queue_name_is_valid(slice name)
 bool queue_inbox_is_valid(slice inbox)
 {
     char room[MQTT_BRIDGE_SUBJECT_MAX];
-    const slice bridge = mqtt_bridge_of(inbox, MQTT_BRIDGE_IN),
+    const slice bridge = mqtt_bridge_name_in_subject(inbox, MQTT_BRIDGE_IN),
                 plain = is_alphanumeric(bridge) ? mqtt_bridge_unwrap(inbox, MQTT_BRIDGE_IN, room) : inbox;
     return inbox.len <= QUEUE_INBOX_MAX && slice_starts(plain, SLICE_LIT(QUEUES_INBOX)) &&
            is_alphanumeric(slice_from(plain, sizeof QUEUES_INBOX - 1));
@@ -125,8 +124,8 @@ bool queue_spec_read(slice bytes, struct queue_spec *s)
            (s->inbox.len == 0 || queue_inbox_is_valid(s->inbox));
 }
 
-/* Appends long rules as filters. Each part begins with its offset, so that no two subjects are equal. */
-void queue_spec_end(struct byte_buf *b, const struct queue_spec *s)
+/* Appends oversized read rules as filters. Each chunk begins with its offset, so no two filters are equal. */
+void queue_spec_append_long_read_rules(struct byte_buf *b, const struct queue_spec *s)
 {
     enum { PIECE = 512 };
     for (size_t at = 0; s->rules.len > QUEUE_SHORT_RULES_MAX && at < s->rules.len; at += PIECE) {
@@ -219,7 +218,7 @@ bool queue_ack_read(slice bytes, struct queue_ack *a)
 #define BYTES   UINT64_C(0x00ff00ff00ff00ff)
 #define HALVES  UINT64_C(0x0000ffff0000ffff)
 
-static void put_letters(uint8_t out[8], uint32_t value)
+static void encode_u32_as_letters(uint8_t out[8], uint32_t value)
 {
     uint64_t x = (value | (uint64_t)value << 16) & HALVES;
     x = (x | x << 8) & BYTES;
@@ -227,7 +226,7 @@ static void put_letters(uint8_t out[8], uint32_t value)
 }
 
 /* Decodes eight of the letters "a" to "p". Sets bits in *bad for any other byte. */
-static uint32_t get_letters(const uint8_t text[8], uint64_t *bad)
+static uint32_t decode_u32_from_letters(const uint8_t text[8], uint64_t *bad)
 {
     uint64_t x = get_u64(text) - EIGHT_A;
     *bad |= x & ~NIBBLES;
@@ -238,10 +237,10 @@ static uint32_t get_letters(const uint8_t text[8], uint64_t *bad)
 
 slice queue_order_write(const struct queue_order *o, uint8_t out[QUEUE_ORDER_TEXT])
 {
-    put_letters(out, (uint32_t)o->publisher);
-    put_letters(out + 8, (uint32_t)(o->publisher >> 32));
-    put_letters(out + 16, o->number);
-    put_letters(out + 24, o->store);
+    encode_u32_as_letters(out, (uint32_t)o->publisher);
+    encode_u32_as_letters(out + 8, (uint32_t)(o->publisher >> 32));
+    encode_u32_as_letters(out + 16, o->number);
+    encode_u32_as_letters(out + 24, o->store);
     out[32] = (uint8_t)('a' + (o->is_first ? 1 : 0) + (o->was_refused ? 2 : 0));
     return slice_make(out, QUEUE_ORDER_TEXT);
 }
@@ -258,8 +257,9 @@ bool queue_order_read(slice reply, struct queue_order *o)
     const uint8_t *text = reply.ptr + reply.len - TAIL + KIND;
     const unsigned flags = text[32] - (unsigned)'a';
     uint64_t bad = flags & ~15u;
-    const uint64_t low = get_letters(text, &bad), high = get_letters(text + 8, &bad);
-    const uint32_t number = get_letters(text + 16, &bad), store = get_letters(text + 24, &bad);
+    const uint64_t low = decode_u32_from_letters(text, &bad), high = decode_u32_from_letters(text + 8, &bad);
+    const uint32_t number = decode_u32_from_letters(text + 16, &bad),
+                   store = decode_u32_from_letters(text + 24, &bad);
     if (bad != 0)
         return false;
     *o = (struct queue_order){store, high << 32 | low, number, flags & 1, flags & 2};
@@ -306,7 +306,7 @@ bool queues_forbid_subject(const struct permissions *p, slice subject)
     return permissions_forbids_some(p);
 }
 
-slice queues_purge_filter(slice filter)
+slice queues_narrow_purge_filter_to_topics(slice filter)
 {
     const slice all = SLICE_LIT(QUEUES_TOPICS ">"), flat = SLICE_LIT(QUEUES_TOPICS "*");
     if (filter.len == 0 || codec_subject_subset(all, filter))

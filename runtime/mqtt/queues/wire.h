@@ -57,8 +57,8 @@ enum {
     QUEUE_FOLLOWER = 1,
     /* The most bytes of a queue's read rules. They cost time for each message and each write of the entry. */
     QUEUE_RULES_MAX = 4 << 20,
-    /* Release 0.6.0 cannot read more bytes of rules in a queue_spec's own field. Longer rules follow the
-     * filters, in a form that it takes for filters which match nothing. */
+    /* Release 0.6.0 reads at most this many bytes of read rules from a queue_spec. Longer rules are appended
+     * as filters, which match nothing in that release. */
     QUEUE_SHORT_RULES_MAX = 65536,
     /* The length of a queue's name, which is the hash of the client ID in letters and digits. */
     QUEUE_NAME = 8,
@@ -149,17 +149,17 @@ void queue_order_mark_relayed(slice reply, uint32_t store, struct byte_buf *out)
 bool queue_order_is_relayed(slice reply, uint32_t store);
 
 /* To write a spec, call queue_spec_write once, then queue_filter_write for each filter, and last
- * queue_spec_end. */
+ * queue_spec_append_long_read_rules. */
 void queue_spec_write(struct byte_buf *, const struct queue_spec *);
 void queue_filter_write(struct byte_buf *, const struct queue_filter_spec *);
-void queue_spec_end(struct byte_buf *, const struct queue_spec *);
+void queue_spec_append_long_read_rules(struct byte_buf *, const struct queue_spec *);
 void queue_part_write(struct byte_buf *, const struct queue_part *);
 void queue_ack_write(struct byte_buf *, const struct queue_ack *);
 
 /* These return false if the bytes are malformed. The results point into the bytes. */
 bool queue_spec_read(slice bytes, struct queue_spec *);
-/* Moves long rules from the filters of a spec that was read to `room`, which the caller frees. It also
- * returns false if room->failed is set. */
+/* Extracts oversized read rules from the filters of a parsed spec into `room`, which the caller frees.
+ * Returns false if they are malformed, or if room->failed is set. */
 bool queue_spec_take_long_rules(struct queue_spec *, struct byte_buf *room);
 bool queue_part_read(slice bytes, struct queue_part *);
 bool queue_ack_read(slice bytes, struct queue_ack *);
@@ -169,9 +169,9 @@ bool queue_filter_next(struct byte_reader *, struct queue_filter_spec *);
 bool queue_name_is_valid(slice name);
 bool queue_inbox_is_valid(slice inbox);
 
-/* These implement the hooks of the part `queues` (mqtt/hooks.h). */
+/* These implement mqtt_hooks.queues (mqtt/hooks.h). */
 struct permissions;
 bool queues_forbid_subject(const struct permissions *, slice subject);
-slice queues_purge_filter(slice filter);
+slice queues_narrow_purge_filter_to_topics(slice filter);
 
 #endif

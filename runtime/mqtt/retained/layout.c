@@ -102,7 +102,7 @@ static void on_updated(void *ctx, const struct mqtt_reply *r)
     end(g, mqtt_response_has(&answer, answer.has_config) ? NULL : &answer.error);
 }
 
-static void on_old_message(void *ctx, const struct mqtt_reply *r)
+static void on_old_layout_lookup_reply(void *ctx, const struct mqtt_reply *r)
 {
     struct layout_check *g = ctx;
     SCOPED_RESPONSE answer;
@@ -152,5 +152,5 @@ void mqtt_retained_check_layout(struct mqtt_account *a, struct net_loop *l, slic
     struct layout_check *g = must_malloc(sizeof *g);
     *g = (struct layout_check){.account = a, .loop = l, .done = done, .config = config};
     send_api_request(g, "ML", "$JS.API.STREAM.MSG.GET.$MQTT_rmsgs",
-                     SLICE_LIT("{\"next_by_subj\":\"$MQTT.rmsgs\"}"), on_old_message);
+                     SLICE_LIT("{\"next_by_subj\":\"$MQTT.rmsgs\"}"), on_old_layout_lookup_reply);
 }

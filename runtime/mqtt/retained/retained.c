@@ -417,8 +417,8 @@ static void plan_deletion(struct mqtt_retained *r, struct net_loop *l, uint64_t 
     }
 }
 
-/* Plans the deletion of the awaited markers whose domain has pulled from this server, or has been away for
- * too long. */
+/* Schedules the deletion of each kept removal marker whose other domain has pulled from this server, or has
+ * been disconnected for too long. */
 static void delete_synced_removal_markers(struct mqtt_retained *r, struct net_loop *l)
 {
     struct awaited_marker k;

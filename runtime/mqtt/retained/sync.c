@@ -69,19 +69,19 @@ slice mqtt_sync_domain_with_older_value(const struct mqtt_sync *y, slice hdr)
     return domain.len > 0 && slice_eq_str(domain, y->domain) ? SLICE_EMPTY : domain;
 }
 
-bool mqtt_sync_is_fetched(slice hdr)
+bool mqtt_sync_was_pulled_for_new_filter(slice hdr)
 {
     return slice_starts(hdr, SLICE_LIT(MQTT_SYNCED_HEAD SYNC_FETCHED));
 }
 
-/* A site's own values have the empty domain if an earlier release wrote them, or before take_site_name. */
-static bool is_former_stamp(const struct mqtt_sync *y, slice domain, slice hdr)
+/* A site's own values have the empty domain if they predate the use of its site name. */
+static bool is_own_value_without_site_name(const struct mqtt_sync *y, slice domain, slice hdr)
 {
     return y->site[0] != '\0' && slice_eq_str(domain, y->plain) &&
            mqtt_retained_is_from_here(y->account->host, hdr);
 }
 
-slice sync_name_for(const struct sync_peer *p)
+slice sync_own_domain_hash_for_peer(const struct sync_peer *p)
 {
     const struct mqtt_sync *y = p->sync;
     return slice_str(y->is_clustered && !p->is_hub ? y->plain : y->domain);
@@ -91,7 +91,7 @@ bool mqtt_sync_is_foreign(const struct mqtt_sync *y, slice hdr)
 {
     slice domain = y != NULL ? mqtt_stamp_of(hdr).domain : SLICE_EMPTY;
     return y != NULL && domain.len > 0 && !slice_eq_str(domain, y->domain) &&
-           !is_former_stamp(y, domain, hdr);
+           !is_own_value_without_site_name(y, domain, hdr);
 }
 
 bool mqtt_sync_outranks(const struct mqtt_message *a, const struct mqtt_message *b)
@@ -146,7 +146,7 @@ void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, 
         return;
     y->has_news = y->is_hub;
     bool is_queued = slice_starts(stored->hdr, SLICE_LIT(MQTT_SYNCED_HEAD SYNC_QUEUED));
-    bool is_fetched = mqtt_sync_is_fetched(stored->hdr);
+    bool is_fetched = mqtt_sync_was_pulled_for_new_filter(stored->hdr);
     /* A pull can return a value that this domain has published but could not store. Local subscribers get
      * that from the publisher. */
     if (slice_eq_str(mqtt_stamp_of(stored->hdr).domain, y->domain) && !is_queued &&
@@ -560,22 +560,23 @@ static struct sub *watch_writes(struct mqtt_sync *y)
 }
 
 /* Returns whether this cluster has a hub with other MQTT streams than its own. */
-static bool has_bridge(const struct mqtt_sync *y)
+static bool has_hub_with_separate_mqtt_streams(const struct mqtt_sync *y)
 {
     const char *own = y->site[0] != '\0' ? y->site : y->plain;
     struct delivery *d = delivery_on(y->account->host->clients->delivery, y->loop);
     char hub[MQTT_NAME_HASH] = {0};
     while (mqtt_bridge_next_hub(d, y->account->account, y->plain, hub)) {
-        if (memcmp(mqtt_bridge_to(d, y->account->account, y->plain, hub).site, own, MQTT_NAME_HASH) == 0)
+        if (memcmp(mqtt_choose_bridge_to_hub(d, y->account->account, y->plain, hub).site, own,
+                   MQTT_NAME_HASH) == 0)
             return true;
     }
     return false;
 }
 
-/* Switches the stamps of retained values to the site's own name. A cluster that may extend a hub uses that
- * hub's name until it meets a hub with other streams. If that hub has no domain either, it has got empty
- * responses so far, so all pulls begin again. */
-static void take_site_name(struct mqtt_sync *y)
+/* Makes new retained values name the site instead of the domain. A cluster that may extend a hub uses that
+ * hub's name until it meets a hub with separate streams. If the latter has no domain either, its pulls have
+ * got empty responses so far, so all pulls begin again. */
+static void start_using_site_name_in_values(struct mqtt_sync *y)
 {
     if (y->site[0] == '\0')
         return;
@@ -595,8 +596,8 @@ static bool listen_to_peers(struct mqtt_sync *y)
 {
     struct mqtt_account *a = y->account;
     char subject[MQTT_NAME];
-    if (y->may_extend_hub && !y->has_other_hub && (y->has_other_hub = has_bridge(y)))
-        take_site_name(y);
+    if (y->may_extend_hub && !y->has_other_hub && (y->has_other_hub = has_hub_with_separate_mqtt_streams(y)))
+        start_using_site_name_in_values(y);
     if (!a->store_is_remote)
         a->host->events->needs_relay(a, y->loop);
     else if (!y->has_other_hub)

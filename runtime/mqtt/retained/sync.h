@@ -43,8 +43,8 @@ bool mqtt_sync_needs_markers(const struct mqtt_sync *y);
 
 /* Returns whether a server of the domain with this hash has pulled over a link that is still up. */
 bool mqtt_sync_domain_has_pulled(const struct mqtt_sync *y, slice domain);
-/* [any] Returns the hash of a domain that may offer this hub a predecessor of the value or removal with these
- * headers, or an empty slice. */
+/* [any] Returns the hash of a domain that may still have an older value than the retained value or removal
+ * with these headers, and could offer it to this hub. Returns an empty slice if there is none. */
 slice mqtt_sync_domain_with_older_value(const struct mqtt_sync *y, slice hdr);
 
 /* [any] Appends the header lines that stamp a new retained message. `client` is its MQTT_CLIENT_STAMP or
@@ -54,7 +54,7 @@ void mqtt_sync_stamp(struct mqtt_sync *y, slice subject, struct mqtt_stamp clien
 /* [any] Returns whether the headers have the stamp of another domain. */
 bool mqtt_sync_is_foreign(const struct mqtt_sync *y, slice hdr);
 /* [any] Returns whether the headers are those of a value that was pulled for a new filter. */
-bool mqtt_sync_is_fetched(slice hdr);
+bool mqtt_sync_was_pulled_for_new_filter(slice hdr);
 /* [any] Returns whether the two values or removals are of different domains, and the first is the later one.
  */
 bool mqtt_sync_outranks(const struct mqtt_message *a, const struct mqtt_message *b);

@@ -19,7 +19,7 @@
 #include "mqtt/retained/retained.h"
 #include "mqtt/retained/sync.h"
 
-/* In a response, a value's headers begin like this if a forwarding queue brings it to the sessions anyway. */
+/* In a pull response, a value's headers begin like this if a forwarding queue also delivers the value. */
 #define SYNC_FORWARDED_HEAD "NATS/1.0\r\nNmqtt-Synced-As:forwarded\r\n"
 
 /* One of these may follow MQTT_SYNCED_HEAD in a pulled value. It tells each server how to announce the value.
@@ -43,7 +43,7 @@ struct sync_peer {
     bool is_hub;
     bool is_owed_values; /* The peer's next pull gets all values, including those whose `is_owed` is set. */
     uint8_t served[MQTT_HASH]; /* The hash of the peer's domain, once it has pulled on this connection. */
-    char cluster[MQTT_HASH];   /* The hash that the peer has if it is a site or has an alias. */
+    char cluster[MQTT_HASH];   /* The peer's hash if the peer is a site or has an alias. */
     bool answers;              /* a round has been completed on this connection */
     /* The wants up to the serial `known` have been pulled. Each *round* pulls their changes after `since`. */
     uint64_t known, epoch, since;
@@ -144,6 +144,6 @@ void sync_on_page(struct sync_peer *p, slice body);
 void sync_on_pull(struct sync_peer *p, slice body);
 void sync_on_more(struct sync_peer *p, slice body);
 /* Returns the hash by which the peer knows this domain. A cluster is a site only for its hubs. */
-slice sync_name_for(const struct sync_peer *p);
+slice sync_own_domain_hash_for_peer(const struct sync_peer *p);
 
 #endif

@@ -195,7 +195,7 @@ static void import(struct sync_peer *p, struct mqtt_message *m, int64_t time, co
         end_import(i, MQTT_TRANSIENT);
 }
 
-/* Returns the time with which a value replaces a late will, so that all other domains prefer it too. */
+/* Returns the timestamp for a value that replaces a late will, so that the value wins in all domains. */
 static int64_t time_after(const struct mqtt_message *will, int64_t time)
 {
     return will->time >= time && will->time < INT64_MAX ? will->time + 1 : time;
@@ -211,8 +211,8 @@ static void warn_of_conflict(const struct mqtt_sync *y, slice subject, const cha
 #define CLOCKS_DECIDE "The value that is later by their clocks stays"
 #define MAY_DIFFER    "Their values may differ until the next write"
 
-/* Asks a hub to pull again if it has listed an older value than one that it has published itself, as after a
- * restore. A recent value may only have overtaken the response. */
+/* Asks a hub to pull again if the hub has lost a value that it published, as after a restore, and lists an
+ * older one. A recent value is ignored, because it may only have overtaken the hub's response. */
 static void offer_value_if_hub_lost_it(struct sync_peer *p, const struct mqtt_message *listed,
                                        struct mqtt_message *own)
 {
@@ -445,7 +445,7 @@ static void send_pull(struct sync_peer *p)
     p->pull.losses = y->losses;
     p->pull.failed = false;
     buf_uv(&body, p->pull.id);
-    buf_slice(&body, sync_name_for(p));
+    buf_slice(&body, sync_own_domain_hash_for_peer(p));
     buf_uv(&body, p->epoch);
     buf_uv(&body, p->pull.is_first ? 0 : p->since);
     if (!y->is_edge)

@@ -13,11 +13,11 @@ static uint64_t epoch_of(const struct mqtt_sync *y)
     return (uint64_t)y->account->host->start;
 }
 
-static bool has_marker(const struct mqtt_sync *y, enum mqtt_target kind, slice domain)
+static bool has_marker_subscription_for_domain(const struct mqtt_sync *y, enum mqtt_target kind, slice domain)
 {
     return domain.len == MQTT_NAME_HASH &&
-           mqtt_has_marker(delivery_on(y->account->host->clients->delivery, y->loop), y->account->account,
-                           kind, (const char *)domain.ptr, SLICE_EMPTY);
+           mqtt_has_marker_subscription(delivery_on(y->account->host->clients->delivery, y->loop),
+                                        y->account->account, kind, (const char *)domain.ptr, SLICE_EMPTY);
 }
 
 /* A value without a stamp is from an earlier release or a Go server, and gets the time at which it was
@@ -32,8 +32,9 @@ static bool send_value(const struct sync_peer *p, const struct mqtt_message *m)
     buf_slice(&b, SLICE_LIT("." MQTT_RETAINED_PREFIX));
     buf_slice(&b, m->subject);
     size_t subject = b.len;
-    const bool is_forwarded = p->answer.is_followed && (slice_eq_str(domain, y->domain) ||
-                                                        has_marker(y, MQTT_TARGET_FOLLOWED, domain));
+    const bool is_forwarded =
+        p->answer.is_followed && (slice_eq_str(domain, y->domain) ||
+                                  has_marker_subscription_for_domain(y, MQTT_TARGET_FOLLOWED, domain));
     buf_slice(&b, is_forwarded ? SLICE_LIT(SYNC_FORWARDED_HEAD) : SLICE_LIT("NATS/1.0\r\n"));
     sync_put_lines(m->hdr, (struct mqtt_stamp){domain.len > 0 ? domain : slice_str(y->domain), m->time}, &b);
     if (!b.failed)
@@ -121,7 +122,7 @@ static void start_answer(struct sync_peer *p, struct byte_reader r)
     p->answer.id = take_uv(&r);
     slice asker = take_bytes(&r, MQTT_HASH);
     uint64_t epoch = take_uv(&r), since = take_uv(&r);
-    bool shares = slice_eq(asker, sync_name_for(p));
+    bool shares = slice_eq(asker, sync_own_domain_hash_for_peer(p));
     mqtt_retained_collect(y->account->retained, SLICE_EMPTY, values);
     uint64_t end = values->last_seq;
     since = epoch == epoch_of(y) && since <= end && !p->is_owed_values ? since : 0;
@@ -129,9 +130,10 @@ static void start_answer(struct sync_peer *p, struct byte_reader r)
     if (asker.len == sizeof p->served)
         memcpy(p->served, asker.ptr, asker.len);
     p->answer.is_whole = since == 0 && !shares;
-    /* Both names count: a hub does not know its alias, and a cluster may not use its site's name yet. */
-    p->answer.is_followed = has_marker(y, MQTT_TARGET_KNOWN, asker) ||
-                            has_marker(y, MQTT_TARGET_KNOWN, slice_make(p->cluster, sizeof p->cluster));
+    /* Check both hashes: a hub does not know its alias, and a cluster may not use its site name yet. */
+    p->answer.is_followed =
+        has_marker_subscription_for_domain(y, MQTT_TARGET_KNOWN, asker) ||
+        has_marker_subscription_for_domain(y, MQTT_TARGET_KNOWN, slice_make(p->cluster, sizeof p->cluster));
     p->answer.sent = 0;
     for (unsigned n = 0; reader_left(&r) > 0 && !r.bad && !shares && (since == 0 || since < end); n++) {
         slice filter = take_bytes(&r, take_uv(&r));

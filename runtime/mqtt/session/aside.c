@@ -17,7 +17,7 @@ void mqtt_side_message_write(struct mqtt_session *s, const char *name, slice bod
     SCOPED_OUT subject = MUST_OUT;
     struct codec_out hdr = codec_out_on(room, sizeof room);
     codec_out_put(&hdr, SLICE_LIT("NATS/1.0\r\n"));
-    mqtt_put_stage_domain(s->account, &hdr);
+    mqtt_put_qos2_domain_header(s->account, &hdr);
     codec_out_put(&hdr, SLICE_LIT("\r\n"));
     const struct mqtt_request q = {
         .kind = "MS", .subject = subject_of(s, name, &subject), .hdr = codec_out_slice(&hdr), .body = body};

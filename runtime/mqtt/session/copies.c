@@ -82,7 +82,7 @@ static void fail(struct mqtt_session *s, const struct mqtt_js_response *answer)
 
 /* Counts one copy of the current round as ended. An abandoned session must not delete its consumer: the
  * record still names it, and another server may be using it by now. */
-static void end_one_copy(struct mqtt_feed *f)
+static void count_one_copy_as_finished(struct mqtt_feed *f)
 {
     if (--f->copying > 0)
         return;
@@ -95,7 +95,7 @@ static void end_copying(struct copying *c)
 {
     struct mqtt_feed *f = c->feed;
     free(c);
-    end_one_copy(f);
+    count_one_copy_as_finished(f);
 }
 
 static void on_written(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
@@ -158,6 +158,6 @@ bool mqtt_copy_unacked_messages(struct mqtt_feed *f)
         f->copying++;
         mqtt_stored_load(s, e->source.seq, on_loaded, c);
     }
-    end_one_copy(f);
+    count_one_copy_as_finished(f);
     return true;
 }

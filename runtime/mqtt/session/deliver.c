@@ -224,19 +224,20 @@ uint8_t mqtt_retain_flag(uint32_t options, slice hdr)
 
 static bool denies(const struct delivery *d, struct client *to, const struct sub *sub, slice subject)
 {
-    if (!(sub->flags & CLIENT_SUB_FILTERED) || (client_may_subscribe(to, subject, sub_queue(sub)) &&
-                                                !client_is_kept_from_inbox(to, sub_subject(sub), subject)))
+    if (!(sub->flags & CLIENT_SUB_FILTERED) ||
+        (client_may_subscribe(to, subject, sub_queue(sub)) &&
+         !client_is_pattern_too_wide_for_inbox(to, sub_subject(sub), subject)))
         return false;
     client_withhold(to, d, d->account, subject, sub_queue(sub));
     return true;
 }
 
-/* Returns whether the deny list covers a stored message in this delivery. A device can name its topic as the
- * response topic of a get, or get a consumer's messages from another server. */
-static bool denies_stored(const struct delivery *d, struct client *to, const struct sub *sub,
-                          const struct message *m)
+/* Returns whether this delivery contains a stored message that the client may not read. Such messages arrive
+ * as replies to a get that names the client's topic, or from a consumer on another server. */
+static bool is_stored_message_denied_to_client(const struct delivery *d, struct client *to,
+                                               const struct sub *sub, const struct message *m)
 {
-    return to->principal.denies_reading && client_withholds_stored(to, d, sub_queue(sub), m);
+    return to->principal.denies_reading && client_must_withhold_stored_message(to, d, sub_queue(sub), m);
 }
 
 static bool begins(slice s, const char *with)
@@ -307,8 +308,8 @@ static void warn_of_missing_copy(const struct delivery *d, struct mqtt_account *
             LOG_SLICE(a->account->name), LOG_SLICE(slice_first(subject, SUBJECT_MAX)));
 }
 
-/* Sends a message to the client with QoS 0, from the publisher's loop. A retained message is sent for each
- * subscription, by the session if that has a higher QoS, and any other as sends_for_all_filters says. */
+/* Sends a message to the client with QoS 0, from the publisher's loop. Retained messages go out once per
+ * subscription, through the session if its QoS is higher. For others, see sends_for_all_filters. */
 static enum delivery_verdict send_direct(struct delivery *d, const struct origin *from, struct sub *sub,
                                          struct message *m, bool retained)
 {
@@ -328,7 +329,8 @@ static enum delivery_verdict send_direct(struct delivery *d, const struct origin
                          .flags = retained || mqtt_retain_flag(sub->max, m->hdr)};
     outbox_lock(o);
     bool listens = o->state == OUTBOX_OPEN && !sub_closed(sub);
-    bool open = listens && !denies(d, to, sub, p.subject) && !denies_stored(d, to, sub, m);
+    bool open =
+        listens && !denies(d, to, sub, p.subject) && !is_stored_message_denied_to_client(d, to, sub, m);
     if (open && o->stalls && from->patient) {
         outbox_unlock(o);
         return DELIVERY_NOT_NOW;

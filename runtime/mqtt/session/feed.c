@@ -374,7 +374,7 @@ static struct mqtt_entry *new_entry(struct mqtt_feed *f, const struct message *m
     struct mqtt_queue *q = &f->session->queue;
     slice subject = message_shown(m);
     struct mqtt_entry *e = must_calloc(1, sizeof *e);
-    e->ack = must_text(m->reply.ptr, m->reply.len);
+    e->ack = must_copy_as_string(m->reply.ptr, m->reply.len);
     e->source = (struct mqtt_source){.feed = f, .seq = seq};
     if (f->kind != MQTT_FEED_PUBREL &&
         atomic_load_explicit(&q->bytes, memory_order_relaxed) > QUEUE_BYTES_MAX)

@@ -52,27 +52,29 @@ void mqtt_link_ack(struct mqtt_account *a, struct net_loop *l, const struct queu
 /* ---- requests in parts ---- */
 
 /* Unlike a route, a leaf connection enforces max_payload. */
-static size_t request_limit(const struct mqtt_account *a)
+static size_t max_queue_request_size(const struct mqtt_account *a)
 {
     enum { LEAST = 64 }; /* the room for a part's numbers */
     const int64_t limit = client_settings(a->host->clients)->max_payload;
     return a->store_is_remote && limit >= LEAST ? (size_t)limit : SIZE_MAX;
 }
 
-/* The hub's max_payload may be lower than this server's, so long rules always travel in small parts. */
-static bool prefers_parts(const struct mqtt_account *a, size_t size)
+/* The hub's max_payload may be lower than this server's, so requests with long read rules are split. */
+static bool should_split_request(const struct mqtt_account *a, size_t size)
 {
-    return size > request_limit(a) || (a->store_is_remote && size > (size_t)2 * QUEUE_SHORT_RULES_MAX);
+    return size > max_queue_request_size(a) ||
+           (a->store_is_remote && size > (size_t)2 * QUEUE_SHORT_RULES_MAX);
 }
 
-const char *mqtt_link_split(struct mqtt_account *a, struct net_loop *l, struct byte_buf *body)
+const char *mqtt_link_split_large_open_request(struct mqtt_account *a, struct net_loop *l,
+                                               struct byte_buf *body)
 {
     enum { PART_MAX = 2048 };
-    const size_t half = request_limit(a) / 2, size = half < PART_MAX ? half : PART_MAX;
+    const size_t half = max_queue_request_size(a) / 2, size = half < PART_MAX ? half : PART_MAX;
     struct queue_part part = {.total = body->len};
     struct byte_buf piece = {0};
     char subject[MQTT_NAME];
-    if (body->failed || body->ptr == NULL || !prefers_parts(a, body->len))
+    if (body->failed || body->ptr == NULL || !should_split_request(a, body->len))
         return "open";
     env_random(l->env, &part.request, sizeof part.request);
     for (; part.offset < part.total && !piece.failed; part.offset += size) {

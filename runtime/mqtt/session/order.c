@@ -88,8 +88,8 @@ static int compare_subject(const void *subject, const void *item)
     return slice_cmp(*(const slice *)subject, (*(struct mqtt_message *const *)item)->subject);
 }
 
-void mqtt_order_omit_superseded(const struct mqtt_session *s, const struct mqtt_filter *f,
-                                struct mqtt_matches *found)
+void mqtt_order_omit_superseded_retained(const struct mqtt_session *s, const struct mqtt_filter *f,
+                                         struct mqtt_matches *found)
 {
     if (s->order.first == NULL || found->count == 0)
         return;
@@ -113,7 +113,8 @@ void mqtt_order_omit_superseded(const struct mqtt_session *s, const struct mqtt_
 }
 
 /* Returns the filter for which this retained value was fetched from another domain, or NULL. */
-static struct mqtt_filter *filter_of_fetched(const struct mqtt_session *s, const struct mqtt_live *m)
+static struct mqtt_filter *find_filter_that_pulled_retained_value(const struct mqtt_session *s,
+                                                                  const struct mqtt_live *m)
 {
     const slice parent = SLICE_LIT(" fwc");
     if (m->fetched_for.len == 0 || s->closed)
@@ -133,7 +134,7 @@ static void run_live(struct net_task *task, struct net_loop *)
     struct mqtt_session *s = m->session;
     m->after = s->reader != NULL ? s->reading.newest : 0;
     m->follows_retained = s->queue.retained.first != NULL || s->order.subscribes;
-    struct mqtt_filter *f = filter_of_fetched(s, m);
+    struct mqtt_filter *f = find_filter_that_pulled_retained_value(s, m);
     if (f != NULL && (f->awaits_retained || f->qos > 0)) {
         if (!f->awaits_retained) /* Otherwise the filter will find the value in the index. */
             mqtt_queue_value_from_hub(s, f, m->out.subject);

@@ -87,7 +87,7 @@ void mqtt_queue_advance_backlog(struct mqtt_feed *f, uint64_t seq, uint64_t back
     mqtt_queue_set_backlog(f, backlog);
 }
 
-void mqtt_queue_await_backlog(struct mqtt_feed *f)
+void mqtt_queue_hold_retained_for_backlog(struct mqtt_feed *f)
 {
     if (f->filter == NULL || f->shared)
         return;
@@ -753,10 +753,10 @@ void mqtt_queue_forget_filter(struct mqtt_session *s, struct mqtt_filter *f)
         for (struct mqtt_entry *e = parked ? s->queue.parked.first : s->queue.publishes.first, *next;
              e != NULL; e = next) {
             next = e->next;
-            const bool is_adrift = e->filter == NULL && e->source.feed != NULL; /* left from an overlap */
+            const bool is_adrift = e->filter == NULL && e->source.feed != NULL; /* for overlapping filters */
             if ((e->filter != f && !is_adrift) || (e->source.feed != NULL && e->source.feed != s->reader))
                 continue;
-            /* The stream need not keep a retained message, and only a later connection gets it again. */
+            /* A retained message needs no queue, but it is resent only if the session is persistent. */
             const bool is_begun = !parked && (e->retained ? !s->lifecycle.clean : s->reader != NULL) &&
                                   (e->sent_at != 0 || e->restored);
             if (is_begun && e->source.feed != NULL)

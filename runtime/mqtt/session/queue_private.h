@@ -14,8 +14,7 @@
 /* Gives a waiting entry, the first of its list or of the heap, a packet id. `e->qos` is above 0. Returns
  * false if all ids are in use. */
 bool mqtt_entry_admit(struct mqtt_session *s, struct mqtt_entry *e);
-/* Admits a further packet for a stored message, without a feed. Returns false without a packet id.
- */
+/* Queues an extra PUBLISH of a stored message, for another filter. Returns false if no packet id is free. */
 bool mqtt_queue_admit_copy(struct mqtt_session *s, const struct mqtt_entry *copy);
 /* Acknowledges a completed or unwanted entry to JetStream, and frees it. A waiting entry must be the first of
  * its list or of the heap. */
@@ -70,8 +69,8 @@ static inline bool mqtt_entry_is_shared(const struct mqtt_entry *e)
     return e->source.feed != NULL && e->source.feed->shared;
 }
 
-/* Takes a sent message out of the order of the session's queue, which then keeps it by a QUEUES_PIN filter
- * (mqtt/queues/wire.h). The caller saves the record and opens the queue again. */
+/* Lets the session's queue move past a sent message, and keep only that message by a QUEUES_PIN filter
+ * (mqtt/queues/wire.h). The caller must save the record and open the queue again. */
 void mqtt_entry_pin(struct mqtt_session *s, struct mqtt_entry *e);
 /* Returns whether only a QUEUES_PIN filter keeps the message of an entry in `publishes`. */
 static inline bool mqtt_entry_is_pinned(const struct mqtt_entry *e)

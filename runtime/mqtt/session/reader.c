@@ -136,8 +136,8 @@ void mqtt_reader_leave(struct mqtt_session *s)
 
 /* ---- pins ---- */
 
-/* The copies of a message for several subscription identifiers follow each other, and need one pin. */
-static bool needs_pin(const struct mqtt_entry *e)
+/* The entries of one message for several subscription identifiers are adjacent, and share a pin. */
+static bool is_first_pinned_entry_of_message(const struct mqtt_entry *e)
 {
     return mqtt_entry_is_pinned(e) &&
            (e->prev == NULL || !mqtt_entry_is_pinned(e->prev) || e->prev->source.seq != e->source.seq);
@@ -147,7 +147,7 @@ static uint32_t count_pins(const struct mqtt_session *s)
 {
     uint32_t count = 0;
     for (const struct mqtt_entry *e = s->queue.publishes.first; e != NULL; e = e->next)
-        count += needs_pin(e);
+        count += is_first_pinned_entry_of_message(e);
     return count;
 }
 
@@ -156,7 +156,7 @@ static void write_pins(struct mqtt_session *s, struct byte_buf *body)
     char subject[sizeof QUEUES_PIN + 20];
     s->reading.pins = 0;
     for (const struct mqtt_entry *e = s->queue.publishes.first; e != NULL; e = e->next) {
-        if (!needs_pin(e))
+        if (!is_first_pinned_entry_of_message(e))
             continue;
         snprintf(subject, sizeof subject, QUEUES_PIN "%llu", (unsigned long long)e->source.seq);
         queue_filter_write(body, &(struct queue_filter_spec){.subject = slice_str(subject)});
@@ -164,7 +164,7 @@ static void write_pins(struct mqtt_session *s, struct byte_buf *body)
     }
 }
 
-void mqtt_reader_review_pins(struct mqtt_session *s)
+void mqtt_reader_update_pinned_messages(struct mqtt_session *s)
 {
     const struct mqtt_reading *r = &s->reading;
     const uint64_t before = r->pinned_at;
@@ -222,7 +222,7 @@ static bool is_restricted(const struct mqtt_session *s, const struct mqtt_filter
            (codec_subject_has_wildcard(subject) && !read_rules_cover(rules, subject));
 }
 
-static bool concerns_restricted_filter(const void *session, slice pattern)
+static bool overlaps_restricted_filter(const void *session, slice pattern)
 {
     const struct mqtt_session *s = session;
     MQTT_EACH_FILTER(s, f)
@@ -236,8 +236,8 @@ static bool concerns_restricted_filter(const void *session, slice pattern)
     return false;
 }
 
-/* Returns a copy of the rules, or of the wanted ones if they are long. Returns NULL if those are too many for
- * a queue. */
+/* Returns a copy of the read rules. If they are long, only those that `is_wanted` accepts are copied. Returns
+ * NULL if even those are too large for a queue. */
 static char *copy_rules(slice rules, bool (*is_wanted)(const void *ctx, slice pattern), const void *ctx)
 {
     SCOPED_OUT few = MUST_OUT;
@@ -245,7 +245,7 @@ static char *copy_rules(slice rules, bool (*is_wanted)(const void *ctx, slice pa
         read_rules_select(rules, is_wanted, ctx, &few);
         rules = few.len <= QUEUE_RULES_MAX ? codec_out_slice(&few) : SLICE_EMPTY;
     }
-    return rules.len > 0 ? must_text(rules.ptr, rules.len) : NULL;
+    return rules.len > 0 ? must_copy_as_string(rules.ptr, rules.len) : NULL;
 }
 
 bool mqtt_reader_note_access(struct mqtt_session *s)
@@ -266,12 +266,12 @@ bool mqtt_reader_note_access(struct mqtt_session *s)
     if (is_connected) {
         free(s->rules);
         s->rules =
-            all > MQTT_ACCESS_FORBIDDEN ? copy_rules(rules_of(s), concerns_restricted_filter, s) : NULL;
+            all > MQTT_ACCESS_FORBIDDEN ? copy_rules(rules_of(s), overlaps_restricted_filter, s) : NULL;
     }
     return all != 0;
 }
 
-static bool concerns_subject(const void *subject, slice pattern)
+static bool pattern_overlaps_subject(const void *subject, slice pattern)
 {
     return codec_subject_collide(pattern, *(const slice *)subject);
 }
@@ -282,7 +282,7 @@ bool mqtt_reader_lacks_rules(const struct mqtt_session *s, slice subject)
     if (rules.len <= QUEUE_RULES_MAX || !codec_subject_has_wildcard(subject) ||
         read_rules_cover(rules, subject))
         return false;
-    char *needed = copy_rules(rules, concerns_subject, &subject);
+    char *needed = copy_rules(rules, pattern_overlaps_subject, &subject);
     const bool lacks = needed == NULL;
     free(needed);
     return lacks;
@@ -461,7 +461,7 @@ static void write_spec(struct mqtt_session *s, struct queue_spec spec, struct by
         }
     }
     write_pins(s, body);
-    queue_spec_end(body, &spec);
+    queue_spec_append_long_read_rules(body, &spec);
 }
 
 const char *mqtt_reader_prepare_open(struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body)
@@ -471,7 +471,7 @@ const char *mqtt_reader_prepare_open(struct mqtt_session *s, struct queue_spec s
     spec.session = (uint64_t)s->lifecycle.created;
     spec.rules = mqtt_reader_note_access(s) && s->rules != NULL ? slice_str(s->rules) : SLICE_EMPTY;
     write_spec(s, spec, body);
-    return mqtt_link_split(s->account, s->loop, body);
+    return mqtt_link_split_large_open_request(s->account, s->loop, body);
 }
 
 static void open_queue(struct mqtt_session *s)

@@ -5,7 +5,7 @@
  *
  * | member | content |
  * | expiry, created, connected, left, silence | struct mqtt_lifecycle |
- * | user, reader | likewise: the owner of the client ID (mqtt_record_refusal) |
+ * | user, reader | likewise: the owner of the client ID (mqtt_session_takeover_refusal_reason) |
  * | options | MQTT_OPTIONS_ALL of the filters that have any |
  * | delivery.last_id, delivery.id_offset | as in struct mqtt_queue |
  * | delivery.cursors | that of the PUBREL feed, then two for each filter in the order of "subs" |
@@ -171,10 +171,10 @@ static void put_resume_point(const struct mqtt_filter *f, slice from, uint64_t s
     codec_json_object_end(w);
 }
 
-/* The last Unicode character sorts after all subjects. A filter resumes here if it awaits only hub values. */
+/* This sorts after all subjects. It is the resume point of a filter that awaits only values from the hub. */
 #define AFTER_ALL_SUBJECTS SLICE_LIT("\xf4\x8f\xbf\xbf")
 
-/* Each filter stores one point at which its retained messages resume, although late values are unsorted. */
+/* The record has one resume subject per filter, although retained values that arrive late are unsorted. */
 static void write_retained(struct mqtt_session *s, struct codec_json_writer *w)
 {
     codec_json_key(w, SLICE_LIT("topics"));
@@ -233,7 +233,7 @@ static void write_access(struct mqtt_session *s, struct codec_json_writer *w)
         codec_json_int(w, f->access);
     }
     codec_json_array_end(w);
-    if (s->rules != NULL && mqtt_rules_fit_record(s)) {
+    if (s->rules != NULL && mqtt_record_has_room_for_read_rules(s)) {
         codec_json_put_string(w, "rules", slice_str(s->rules));
     } else if (s->rule_parts.count > 0) {
         codec_json_put_uint(w, "rules_digest", s->rule_parts.digest);
@@ -367,7 +367,7 @@ struct record {
     struct mqtt_session *session;
     struct mqtt_filter **filters;
     size_t filter_count;
-    const struct permissions *newcomer; /* the connecting user's, during mqtt_record_refusal */
+    const struct permissions *newcomer; /* the connecting user's, during the check of a takeover */
 };
 
 struct consumer_config {
@@ -491,7 +491,7 @@ static bool read_consumer(struct record *r, slice json, enum mqtt_feed_kind kind
     memcpy(c.consumer.deliver, c.deliver.ptr, c.deliver.len);
     struct mqtt_feed *f = mqtt_feed_new(r->session, kind, filter, &c.consumer);
     if (r->session->feed_count <= FULL_CONFIGS_MAX)
-        f->config = must_text(json.ptr, json.len);
+        f->config = must_copy_as_string(json.ptr, json.len);
     return true;
 }
 
@@ -604,7 +604,7 @@ static bool read_resume_points(const struct record *r, const struct codec_json_a
         char **text = f == NULL ? NULL : are_retained ? &f->retained_from : &f->inherited;
         if (text == NULL || *text != NULL)
             return false;
-        *text = must_text(rest->from.ptr, rest->from.len);
+        *text = must_copy_as_string(rest->from.ptr, rest->from.len);
         *(are_retained ? &f->retained_seq : &f->own_from) = rest->seq;
     }
     return true;
@@ -617,7 +617,7 @@ static void read_access(const struct record *r)
         r->filters[i]->access = d->access.items[i] & MQTT_ACCESS_ALL;
     r->session->rule_parts = (struct mqtt_rule_parts){.digest = d->rules_digest, .count = d->rules_parts};
     if (d->rules.len > 0 && d->rules.len <= QUEUE_RULES_MAX && read_rules_are_valid(d->rules))
-        r->session->rules = must_text(d->rules.ptr, d->rules.len);
+        r->session->rules = must_copy_as_string(d->rules.ptr, d->rules.len);
 }
 
 static bool read_delivery(struct record *r)
@@ -720,7 +720,7 @@ char *mqtt_record_lifecycle(struct mqtt_js_response *answer, struct mqtt_lifecyc
     if (!mqtt_response_has(answer, answer->has_message))
         return NULL;
     bool parsed = parse(answer->message.data, &r) && r.id.len > 0;
-    char *id = parsed ? must_text(r.id.ptr, r.id.len) : NULL;
+    char *id = parsed ? must_copy_as_string(r.id.ptr, r.id.len) : NULL;
     if (r.memory == NULL) {
         answer->has_error = true;
         answer->outcome = MQTT_REFUSED;
@@ -733,9 +733,9 @@ char *mqtt_record_lifecycle(struct mqtt_js_response *answer, struct mqtt_lifecyc
     return id;
 }
 
-bool mqtt_record_owner(const struct client *c, struct mqtt_lifecycle *lifecycle)
+bool mqtt_set_session_owner_digests(const struct client *c, struct mqtt_lifecycle *lifecycle)
 {
-    return login_record_digests(c, &lifecycle->user, &lifecycle->reader);
+    return login_record_digest_user_and_permissions(c, &lifecycle->user, &lifecycle->reader);
 }
 
 static bool may_read_filter(struct record *r, uint8_t *key, size_t len, slice)
@@ -748,14 +748,14 @@ static bool may_read_filter(struct record *r, uint8_t *key, size_t len, slice)
 /* Another user may take the session if it may read all that the session gets, because it could read those
  * messages anyway. The session's own user keeps it after losing a permission, and so does a user with the
  * same lists, such as a renewed JWT. */
-const char *mqtt_record_refusal(const struct client *c, slice json)
+const char *mqtt_session_takeover_refusal_reason(const struct client *c, slice json)
 {
     struct record r;
     struct mqtt_lifecycle own;
     const char *why = NULL;
     if (read_rules_of(c->principal.perms).len == 0)
         return NULL;
-    if (!parse(json, &r) || !mqtt_record_owner(c, &own)) {
+    if (!parse(json, &r) || !mqtt_set_session_owner_digests(c, &own)) {
         why = "its record cannot be checked";
     } else if (r.lifecycle.user != 0 && r.lifecycle.user != own.user && r.lifecycle.reader != own.reader) {
         r.newcomer = c->principal.perms;

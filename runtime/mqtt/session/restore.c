@@ -182,7 +182,7 @@ static bool rewind_session(struct pass *p, struct mqtt_session *s, uint64_t seq)
     return true;
 }
 
-static void check_with_loaded_rules(struct mqtt_session *s)
+static void check_queue_after_read_rules_loaded(struct mqtt_session *s)
 {
     struct pass *p = s->waiter.ctx;
     p->failed |= s->abandoned || !start_queue_check(p, s);
@@ -192,7 +192,7 @@ static void check_with_loaded_rules(struct mqtt_session *s)
 }
 
 /* Returns true if it has taken ownership of `s`, whose rules have to be loaded first. */
-static bool check_queue(struct pass *p, struct mqtt_session *s)
+static bool begin_session_queue_check(struct pass *p, struct mqtt_session *s)
 {
     if (!mqtt_rules_load(s)) {
         p->failed |= !start_queue_check(p, s);
@@ -200,7 +200,7 @@ static bool check_queue(struct pass *p, struct mqtt_session *s)
     }
     s->waiter.ctx = p;
     p->checks++;
-    mqtt_session_then(s, check_with_loaded_rules);
+    mqtt_session_then(s, check_queue_after_read_rules_loaded);
     return true;
 }
 
@@ -217,7 +217,7 @@ static void restore_queue_of_record(struct pass *p, struct mqtt_js_response *ans
     }
     bool is_read = mqtt_record_read(s, answer->message.data) == NULL;
     if (is_read && (has_position_past_end(s, p->stream_end) ? rewind_session(p, s, answer->message.seq)
-                                                            : check_queue(p, s)))
+                                                            : begin_session_queue_check(p, s)))
         return;
     mqtt_session_finish(s);
 }

@@ -1,6 +1,6 @@
-/* Stores the read rules that do not fit into a record beyond a leaf link, for a queue that is made without
- * its client. They become the side messages "rules-0", "rules-1" and so on, and then the record gets their
- * number and digest. Parts that do not have that digest are ignored. */
+/* Stores a user's read rules if they are too large for a session record that crosses a leaf link. They are
+ * needed to recreate a queue while its client is offline. They become the side messages "rules-0", "rules-1"
+ * and so on, and the record gets their number and digest. Parts with another digest are ignored. */
 #include "mqtt/session/session.h"
 
 #include "base/must.h"
@@ -26,7 +26,7 @@ static size_t max_payload_of(const struct mqtt_session *s)
 }
 
 /* The filters and the will need the rest of max_payload, which only a leaf connection enforces. */
-bool mqtt_rules_fit_record(const struct mqtt_session *s)
+bool mqtt_record_has_room_for_read_rules(const struct mqtt_session *s)
 {
     return !s->account->store_is_remote || strlen(s->rules) <= max_payload_of(s) / 16;
 }
@@ -92,7 +92,7 @@ static void on_written(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
     }
 }
 
-/* Writes the next part, unless another connection waits for the session: that one stores its own rules. */
+/* Writes the next part, unless another connection is taking the session over and will store its own rules. */
 static void write_part(struct mqtt_session *s, struct transfer *t)
 {
     const slice rest = slice_from(buf_view(&t->text), (size_t)t->part * t->part_size);
@@ -115,7 +115,7 @@ void mqtt_rules_save(struct mqtt_session *s)
 {
     struct mqtt_rule_parts *parts = &s->rule_parts;
     if (s->rules == NULL || s->client == NULL || s->closed || !s->bound || s->abandoned ||
-        s->lifecycle.clean || parts->is_busy || mqtt_rules_fit_record(s))
+        s->lifecycle.clean || parts->is_busy || mqtt_record_has_room_for_read_rules(s))
         return;
     const uint64_t digest = digest_of(slice_str(s->rules));
     if (digest == parts->digest || digest == parts->attempted)
@@ -147,7 +147,7 @@ static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response
         s->abandoned = true;
     } else if (text.len <= QUEUE_RULES_MAX && digest_of(text) == s->rule_parts.digest &&
                read_rules_are_valid(text)) {
-        s->rules = must_text(text.ptr, text.len);
+        s->rules = must_copy_as_string(text.ptr, text.len);
     } else {
         s->rule_parts = (struct mqtt_rule_parts){.count = 0}; /* The next login stores the rules again. */
     }

@@ -66,15 +66,15 @@ static bool is_retained_for(struct mqtt_session *s, const struct mqtt_filter *f,
     return false;
 }
 
-static bool is_fetched_after(const struct mqtt_message *m, uint64_t seq)
+static bool is_pulled_value_newer_than(const struct mqtt_message *m, uint64_t seq)
 {
-    return m->seq > seq && mqtt_sync_is_fetched(m->hdr);
+    return m->seq > seq && mqtt_sync_was_pulled_for_new_filter(m->hdr);
 }
 
-/* Queues a retained message. One from the hub has no stored copy, so it must not count as superseded. */
+/* Queues a retained message. A value pulled from the hub has no stored copy, so it must never be skipped. */
 static void add_retained(struct mqtt_session *s, struct mqtt_filter *f, struct mqtt_message *m)
 {
-    if (is_fetched_after(m, f->retained_seq))
+    if (is_pulled_value_newer_than(m, f->retained_seq))
         f->retained_seq = m->seq;
     mqtt_queue_add_retained(s, f, m);
 }
@@ -82,7 +82,8 @@ static void add_retained(struct mqtt_session *s, struct mqtt_filter *f, struct m
 void mqtt_queue_value_from_hub(struct mqtt_session *s, struct mqtt_filter *f, slice subject)
 {
     struct mqtt_message *m = mqtt_retained_find(s->account->retained, subject);
-    const bool is_due = m != NULL && is_fetched_after(m, f->retained_seq) && is_retained_for(s, f, m);
+    const bool is_due =
+        m != NULL && is_pulled_value_newer_than(m, f->retained_seq) && is_retained_for(s, f, m);
     if (is_due)
         add_retained(s, f, m);
     mqtt_message_drop(m);
@@ -96,7 +97,7 @@ void mqtt_queue_retained(struct mqtt_session *s, struct mqtt_filter *f, const ch
     struct mqtt_matches found;
     mqtt_queue_drop_retained(s, f);
     mqtt_retained_match(s->account->retained, f->subject, &found);
-    mqtt_order_omit_superseded(s, f, &found);
+    mqtt_order_omit_superseded_retained(s, f, &found);
     bool ok = !found.failed && s->queue.retained.count + found.count <= found.total + RETAINED_EXTRA;
     if (from == NULL)
         f->retained_seq = found.last_seq;
@@ -104,7 +105,7 @@ void mqtt_queue_retained(struct mqtt_session *s, struct mqtt_filter *f, const ch
     f->takes_fetched = f->qos > 0 && mqtt_settings_now(s->account->host).is_edge;
     for (size_t i = 0; i < found.count; i++) {
         struct mqtt_message *m = found.items[i];
-        bool done = from != NULL && !is_fetched_after(m, seen) &&
+        bool done = from != NULL && !is_pulled_value_newer_than(m, seen) &&
                     (slice_cmp(m->subject, slice_str(from)) < 0 || is_superseded(m, seen));
         if (ok && !done && is_retained_for(s, f, m))
             add_retained(s, f, m);
@@ -387,7 +388,7 @@ static bool admit_copies(struct mqtt_session *s, const struct mqtt_entry *e, sli
         assign(&copy, &other);
         choose_qos(&copy);
         if (copy.qos == 0) {
-            (void)put_entry(s, &copy, e->message, false); /* A failure recurs for the entry itself. */
+            (void)put_entry(s, &copy, e->message, false); /* The original entry will report a failure. */
         } else if (!mqtt_queue_admit_copy(s, &copy)) {
             mqtt_fail_for(s->client, MQTT_BUSY, "unable to queue a message for all its subscriptions");
             return false;
@@ -422,8 +423,8 @@ static void clear_backlog_before_retained(struct mqtt_feed *f)
 }
 
 /* Returns true if stored messages must be sent before the retained ones. The backlog of a filter that is
- * subscribed again has older values than its retained messages. The rest of that backlog is awaited only
- * briefly, because it may have been dropped. A consumer delivers it only as the client acknowledges. */
+ * subscribed again has older values than its retained messages. The session waits only briefly for the rest
+ * of the backlog, which may have been dropped. A consumer delivers it only as the client acknowledges. */
 static bool backlog_goes_first(struct mqtt_session *s)
 {
     struct mqtt_queue *q = &s->queue;
@@ -519,7 +520,7 @@ void mqtt_queue_pump(struct mqtt_session *s)
         wake_at(s, live_due);
     mqtt_order_update(s);
     mqtt_reader_acknowledge(s);
-    mqtt_reader_review_pins(s);
+    mqtt_reader_update_pinned_messages(s);
     mqtt_plan_resend(s);
     if (!s->lifecycle.clean && q->must_save > (s->saving ? s->saving_changes : s->saved))
         mqtt_session_save(s, true);

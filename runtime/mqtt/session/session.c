@@ -211,7 +211,7 @@ void mqtt_session_request(struct mqtt_session *s, const struct mqtt_request *q, 
             return;
     }
     free(r);
-    finish_request(&wanted, &(struct mqtt_reply){.failed = mqtt_why_unsent(s->loop)});
+    finish_request(&wanted, &(struct mqtt_reply){.failed = mqtt_request_failure_reason(s->loop)});
 }
 
 /* ---- the record ---- */
@@ -248,7 +248,8 @@ struct mqtt_request mqtt_record_get(const struct mqtt_account *a, const char *ha
                                  .body = mqtt_last_msg_body(mqtt_record_subject(a, hash, subject), &body)};
 }
 
-struct mqtt_request mqtt_former_record_get(const char *hash, bool has_domain, char room[MQTT_RECORD_GET])
+struct mqtt_request mqtt_former_domain_record_request(const char *hash, bool has_domain,
+                                                      char room[MQTT_RECORD_GET])
 {
     snprintf(room, MQTT_RECORD_GET, "{\"last_by_subj\":\"$MQTT.sess.%s%s\"}", has_domain ? "*." : "", hash);
     return (struct mqtt_request){
@@ -449,7 +450,7 @@ void mqtt_put_stage_prefix(const struct mqtt_session *s, struct codec_out *out)
     codec_out_byte(out, '.');
 }
 
-void mqtt_put_stage_domain(const struct mqtt_account *a, struct codec_out *out)
+void mqtt_put_qos2_domain_header(const struct mqtt_account *a, struct codec_out *out)
 {
     uint8_t hash[MQTT_HASH];
     put_u64(hash, atomic_load(&a->store_domain));

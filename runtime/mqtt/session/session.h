@@ -146,8 +146,8 @@ struct mqtt_filter {
     uint32_t index;            /* The filter's position in "subs", valid while the record is written. */
     /* The last sequence of the retained stream at the last SUBSCRIBE, or that of a later fetched value. */
     uint64_t retained_seq;
-    slice retained_least; /* The least subject of its waiting entries, valid while the record is written. */
-    bool takes_fetched;   /* It gets the retained values that the hub sends while the client is away. */
+    slice retained_least; /* The lowest subject of its waiting entries, while the record is written. */
+    bool takes_fetched;   /* The filter gets retained values from the hub while the client is offline. */
     uint64_t crossed_after,
         /* The retained index's last sequence at the SUBSCRIBE (`crossed_after`), and at the first check after
          * it. Retained values in between may have been missed, and crossing.c sends them. */
@@ -282,7 +282,7 @@ struct mqtt_reading {
      * session may use `fence` in place of its record's sequence. */
     uint64_t refused_at, fence;
     uint64_t passed; /* the highest position of a filter when the reader last stopped */
-    /* What had been received when the ack floor last rose. */
+    /* The messages and bytes that the session had received when the ack floor last rose. */
     struct queue_credit received_at_floor;
     uint64_t pinned_at; /* The ack floor waits until this change, a new QUEUES_PIN filter, is saved. */
     uint32_t pins;      /* the number of QUEUES_PIN filters in the last `open` request */
@@ -316,15 +316,15 @@ bool mqtt_reader_note_access(struct mqtt_session *s);
 bool mqtt_reader_lacks_rules(const struct mqtt_session *s, slice subject);
 /* Stops the reader and opens the queue again. */
 void mqtt_reader_reopen(struct mqtt_session *s);
-/* Writes the body of `open`: the spec with the session's identity and filters. Returns the verb to send it
- * with, as mqtt_link_split does. */
+/* Writes the body of the `open` request: the spec with the session's identity and filters. Returns the
+ * request's verb, which differs if the body had to be split into parts. */
 const char *mqtt_reader_prepare_open(struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body);
 void mqtt_reader_on_delivery(struct mqtt_session *s, const struct mqtt_delivery *d);
 /* Reports progress and new credit to the queue, if either has changed enough. */
 void mqtt_reader_acknowledge(struct mqtt_session *s);
-/* Keeps the messages that the client has left unacknowledged for long by QUEUES_PIN filters, so that the
- * queue can release the later ones. Removes the filters that are no longer needed. */
-void mqtt_reader_review_pins(struct mqtt_session *s);
+/* Adds a QUEUES_PIN filter for each message that the client has long left unacknowledged, so that the queue
+ * can release the later messages. Removes the QUEUES_PIN filters that are no longer needed. */
+void mqtt_reader_update_pinned_messages(struct mqtt_session *s);
 /* Reports that the session is offline. */
 void mqtt_reader_leave(struct mqtt_session *s);
 /* Removes the filters that a SUBSCRIBE has lowered to QoS 0 from the queue of a session whose connection is
@@ -382,10 +382,10 @@ struct mqtt_order {
 /* [any] Posts a copy of a live message to the session. `fetched_for` is empty, or the sid of the subscription
  * for which this retained value has come from the hub. Returns false on allocation failure. */
 bool mqtt_order_post(struct mqtt_session *s, const struct mqtt_out *p, slice fetched_for);
-/* Removes from `found`, the retained messages of a new filter, those whose topic has another value among the
- * held live messages. Those follow, and the client must not get an earlier value after a later one. */
-void mqtt_order_omit_superseded(const struct mqtt_session *s, const struct mqtt_filter *f,
-                                struct mqtt_matches *found);
+/* `found` has the retained messages of a new filter. This removes those for whose topic a live message with
+ * another value is waiting, because the client must not get an earlier value after a later one. */
+void mqtt_order_omit_superseded_retained(const struct mqtt_session *s, const struct mqtt_filter *f,
+                                         struct mqtt_matches *found);
 /* Sends the live messages that are due, or frees all after the close. Returns when to call it again at the
  * latest; 0: none waits. */
 int64_t mqtt_order_send(struct mqtt_session *s);
@@ -499,8 +499,8 @@ void mqtt_queue_pubcomp(struct mqtt_session *s, uint16_t id);
 void mqtt_queue_set_backlog(struct mqtt_feed *f, uint64_t backlog);
 /* Like mqtt_queue_set_backlog, after the first delivery of the message with this sequence. */
 void mqtt_queue_advance_backlog(struct mqtt_feed *f, uint64_t seq, uint64_t backlog);
-/* Lets the retained messages follow the present backlog of a filter's own consumer. Ignores other feeds. */
-void mqtt_queue_await_backlog(struct mqtt_feed *f);
+/* Makes retained messages wait for the present backlog of a filter's own consumer. Ignores other feeds. */
+void mqtt_queue_hold_retained_for_backlog(struct mqtt_feed *f);
 /* Call this after f->suspended has changed. It parks or resumes the feed's unacknowledged entries. */
 void mqtt_queue_suspend(struct mqtt_feed *f);
 /* Like mqtt_queue_suspend, after a filter's `paused` has changed. */
@@ -575,7 +575,7 @@ struct mqtt_lifecycle {
     int64_t will_due;
     /* The record has a will. In an open session, it means that the record may have one. */
     bool has_will;
-    /* Digests of the last user and of its subscribe lists. `user` is 0 if that user is unknown. */
+    /* Digests of the last user and of its subscribe permissions. `user` is 0 if that user is unknown. */
     uint64_t user, reader;
     enum mqtt_form form; /* The form that the record had when it was read. */
 };
@@ -691,7 +691,8 @@ bool mqtt_request_next_record(struct mqtt_account *a, struct net_loop *l, uint64
 struct mqtt_request mqtt_record_get(const struct mqtt_account *a, const char *hash,
                                     char room[MQTT_RECORD_GET]);
 /* Writes the request for a record from before a change of the domain: under any domain, or under none. */
-struct mqtt_request mqtt_former_record_get(const char *hash, bool has_domain, char room[MQTT_RECORD_GET]);
+struct mqtt_request mqtt_former_domain_record_request(const char *hash, bool has_domain,
+                                                      char room[MQTT_RECORD_GET]);
 /* Checks the response to mqtt_record_get for a bound session. Returns MQTT_DONE if no other server has
  * written or deleted the record, MQTT_CONFLICT if one has, and MQTT_TRANSIENT if the response does not show
  * either. */
@@ -733,9 +734,9 @@ void mqtt_put_stage_prefix(const struct mqtt_session *s, struct codec_out *out);
 
 /* Appends the header line that keeps a staged message out of the streams of other domains, which its subject
  * reaches too. Those streams would never delete it. */
-void mqtt_put_stage_domain(const struct mqtt_account *a, struct codec_out *out);
+void mqtt_put_qos2_domain_header(const struct mqtt_account *a, struct codec_out *out);
 
-/* aside.c: a *side message* holds what does not fit into the record. It lies among the session's staged
+/* aside.c: a *side message* holds data that is too large for the record. It lies among the session's staged
  * messages, under a name that is no packet id, and so is purged with them when the session ends. These are
  * like mqtt_session_request. A write is a conflict if the name is taken. */
 void mqtt_side_message_write(struct mqtt_session *s, const char *name, slice body, mqtt_session_reply_fn *fn,
@@ -744,7 +745,7 @@ void mqtt_side_message_load(struct mqtt_session *s, const char *name, mqtt_sessi
 void mqtt_side_message_delete(struct mqtt_session *s, const char *name, mqtt_session_reply_fn *fn, void *ctx);
 
 /* rules.c: returns whether the record has room for s->rules. */
-bool mqtt_rules_fit_record(const struct mqtt_session *s);
+bool mqtt_record_has_room_for_read_rules(const struct mqtt_session *s);
 /* Starts to store the rules of a connected session as side messages, if they need that. */
 void mqtt_rules_save(struct mqtt_session *s);
 /* Starts to load the stored rules into a session without a client. Returns whether the session's next step
@@ -759,7 +760,7 @@ struct mqtt_interrupted {
 };
 /* Returns the hash of the message ID of the interrupted release with this packet id, or 0. */
 uint32_t mqtt_interrupted_release_hash(const struct mqtt_session *s, uint16_t packet_id);
-/* Records such a hash, or removes it with 0. On allocation failure only the ID shows a repeat. */
+/* Records such a hash, or removes it if `mark` is 0. If allocation fails, only the ID reveals a repeat. */
 void mqtt_set_interrupted_release(struct mqtt_session *s, uint16_t packet_id, uint32_t mark);
 
 /* convert.c: gives a loaded session the feeds that its filters lack, before its record is saved. */
@@ -770,9 +771,8 @@ void mqtt_session_prepare(struct mqtt_session *s);
 void mqtt_session_convert(struct mqtt_session *s, mqtt_step *next);
 /* Returns whether the session's stored messages are kept by a queue, by consumers, by both, or by neither. */
 enum mqtt_form mqtt_session_form(const struct mqtt_session *s);
-/* Returns whether a session in this form needs no conversion, given whether the account uses queues or
- * consumers. Consumers stay unless the configuration asks for queues, so that a Go server can take them back.
- */
+/* Returns whether a session in this form (queue or consumers) needs no conversion in this account. Sessions
+ * keep their consumers unless the configuration asks for queues, so that a Go server can still serve them. */
 bool mqtt_form_is_wanted(const struct mqtt_account *a, enum mqtt_form form);
 
 /* Returns how long the session lasts without a connection, in ns; 0: for ever, unless it is clean. */
@@ -821,14 +821,14 @@ const char *mqtt_record_read(struct mqtt_session *s, slice json);
  * malformed. */
 char *mqtt_record_lifecycle(struct mqtt_js_response *answer, struct mqtt_lifecycle *lifecycle);
 /* Sets `user` and `reader` for this client. Returns false on allocation failure. */
-bool mqtt_record_owner(const struct client *c, struct mqtt_lifecycle *lifecycle);
+bool mqtt_set_session_owner_digests(const struct client *c, struct mqtt_lifecycle *lifecycle);
 #define MQTT_FOREIGN_ID                                                                                    \
     "the client ID belongs to another user, whose filters this user may not subscribe to (choose another " \
     "ID, "                                                                                                 \
     "or run `midge mqtt rm`)"
 /* Returns MQTT_FOREIGN_ID if the client may not take this record's session, and otherwise NULL. Any other
  * text means that the record could not be checked. */
-const char *mqtt_record_refusal(const struct client *c, slice json);
+const char *mqtt_session_takeover_refusal_reason(const struct client *c, slice json);
 /* Returns the best estimate of when a session lost its connection, given that its server no longer has it
  * open. */
 int64_t mqtt_disconnect_time(const struct mqtt_lifecycle *lifecycle, const struct mqtt_host *h, int64_t now);
@@ -849,7 +849,8 @@ bool mqtt_link_learn(struct mqtt_account *a, const struct mqtt_js_response *info
 slice mqtt_link_subject(const struct mqtt_account *a, const char *verb, char out[MQTT_NAME]);
 /* [loop] Returns the verb with which to send this body of an `open` request. If it is too large for a leaf
  * connection, this sends all its parts but the last, which replaces the body. */
-const char *mqtt_link_split(struct mqtt_account *a, struct net_loop *l, struct byte_buf *body);
+const char *mqtt_link_split_large_open_request(struct mqtt_account *a, struct net_loop *l,
+                                               struct byte_buf *body);
 /* [loop] Sends an ack, which may be lost. */
 void mqtt_link_ack(struct mqtt_account *a, struct net_loop *l, const struct queue_ack *ack);
 /* Notes the link id under which a session has opened its queue. */
@@ -900,13 +901,13 @@ void mqtt_batch_start(struct client *c, slice unread);
 
 /* Returns a deep copy of the will with this user, or NULL on allocation failure. */
 struct mqtt_will *mqtt_will_copy(const struct mqtt_will *w, slice user);
-/* Returns the check of a will's login on this server, which points into the will. */
-struct login_record_check mqtt_will_check(const struct mqtt_account *a, const struct mqtt_will *w);
-/* Asks the server that has stored the session's will whether its user may still publish it. The next step
- * waits for the will's `site_verdict`. */
-void mqtt_will_request_check(struct mqtt_session *s);
-/* [loop] Returns the reply to a request from mqtt_will_request_check, as a static text. */
-slice mqtt_will_serve_check(const struct mqtt_account *a, slice request);
+/* Returns the arguments for checking the will's login on this server. They point into the will. */
+struct login_record_check mqtt_will_make_login_check(const struct mqtt_account *a, const struct mqtt_will *w);
+/* Asks the server that stored the session's will whether the will's user may still publish it. The session's
+ * next step waits for the will's `site_verdict`. */
+void mqtt_will_request_remote_login_check(struct mqtt_session *s);
+/* [loop] Checks a will's login for another server, and returns the reply as a static text. */
+slice mqtt_will_reply_to_login_check(const struct mqtt_account *a, slice request);
 /* Returns whether a record can hold the will. Without `h`, any size counts as fitting. */
 bool mqtt_will_is_storable(const struct mqtt_host *h, const struct mqtt_will *w);
 /* Frees a will. NULL is allowed. */

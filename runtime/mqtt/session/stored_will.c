@@ -31,7 +31,7 @@ struct mqtt_will *mqtt_will_copy(const struct mqtt_will *w, slice user)
     copy->payload = bytes_keep(&at, w->payload);
     copy->properties = bytes_keep(&at, w->properties);
     copy->login = bytes_keep(&at, w->login);
-    copy->user = must_text(slice_ptr(user), user.len);
+    copy->user = must_copy_as_string(slice_ptr(user), user.len);
     return copy;
 }
 
@@ -60,7 +60,7 @@ void mqtt_will_free(struct mqtt_will *w)
 
 /* ---- the check of the will's user ---- */
 
-struct login_record_check mqtt_will_check(const struct mqtt_account *a, const struct mqtt_will *w)
+struct login_record_check mqtt_will_make_login_check(const struct mqtt_account *a, const struct mqtt_will *w)
 {
     return (struct login_record_check){.host = a->host->clients,
                                        .account = a->account,
@@ -80,7 +80,7 @@ static void on_checked(struct mqtt_session *s, void *, struct mqtt_js_response *
         s->will->site_verdict = MQTT_SITE_ALLOWS;
 }
 
-void mqtt_will_request_check(struct mqtt_session *s)
+void mqtt_will_request_remote_login_check(struct mqtt_session *s)
 {
     char subject[MQTT_NAME];
     SCOPED_BUF body = {0};
@@ -101,7 +101,7 @@ void mqtt_will_request_check(struct mqtt_session *s)
         mqtt_session_request(s, &q, on_checked, NULL);
 }
 
-slice mqtt_will_serve_check(const struct mqtt_account *a, slice request)
+slice mqtt_will_reply_to_login_check(const struct mqtt_account *a, slice request)
 {
     struct byte_reader r = byte_reader_of(request);
     struct login_record_check check = {

@@ -29,7 +29,7 @@ struct write {
     mqtt_written_fn *fn;
     void *ctx;
     uint64_t seq; /* The stream sequence, once the write has ended. 0 then means MQTT_CONFLICT. */
-    /* How long the retries may have lasted before a full stream ends them, or 0 until the stream is first
+    /* The retry duration after which a full stream makes the writer give up, or 0 until the stream is first
      * found full. */
     int64_t full_until;
     unsigned flags;
@@ -157,7 +157,7 @@ static void advance(struct mqtt_writer *w)
         else if (x->piped.call != NULL || resume(w))
             return;
         else
-            fail_first(w, &MQTT_FAILURE(mqtt_why_unsent(s->loop)));
+            fail_first(w, &MQTT_FAILURE(mqtt_request_failure_reason(s->loop)));
     }
     net_disarm(s->loop, &w->timer);
     s->writer = NULL;
@@ -181,7 +181,7 @@ static void repeat_first(struct mqtt_writer *w)
     first_of(w)->is_current = first_of(w)->seemed_late;
     cancel_later_writes(w);
     if (!send_write(first_of(w)))
-        fail_and_advance(w, &MQTT_FAILURE(mqtt_why_unsent(w->session->loop)));
+        fail_and_advance(w, &MQTT_FAILURE(mqtt_request_failure_reason(w->session->loop)));
 }
 
 static void retry_later(struct mqtt_writer *w, const struct mqtt_js_response *failure);
@@ -221,7 +221,7 @@ static void retry(void *ctx, const struct mqtt_reply *)
     if (s->account->host->alone || !s->claimed)
         repeat_first(w);
     else if (!mqtt_send_request(s->account, s->loop, &q, on_record, w))
-        fail_and_advance(w, &MQTT_FAILURE(mqtt_why_unsent(s->loop)));
+        fail_and_advance(w, &MQTT_FAILURE(mqtt_request_failure_reason(s->loop)));
 }
 
 static void retry_later(struct mqtt_writer *w, const struct mqtt_js_response *failure)
@@ -295,7 +295,7 @@ static void on_timer(void *ctx)
 static struct mqtt_writer *new_writer(struct mqtt_session *s)
 {
     struct mqtt_writer *w = must_malloc(sizeof *w);
-    *w = (struct mqtt_writer){.pipe = mqtt_pipeline_of(s->account, s->loop, &s->publisher), .session = s};
+    *w = (struct mqtt_writer){.pipe = mqtt_make_pipeline(s->account, s->loop, &s->publisher), .session = s};
     arm_timer(w);
     return w;
 }
@@ -307,7 +307,7 @@ bool mqtt_write(struct mqtt_session *s, struct mqtt_message *m, unsigned flags, 
         return false;
     struct write *x = must_malloc(sizeof *x);
     struct mqtt_writer *w = s->writer != NULL ? s->writer : new_writer(s);
-    *x = (struct write){.piped = mqtt_piped_of(m, s->numbered + 1, sizeof *x),
+    *x = (struct write){.piped = mqtt_make_pipeline_entry(m, s->numbered + 1, sizeof *x),
                         .writer = w,
                         .fn = fn,
                         .ctx = ctx,

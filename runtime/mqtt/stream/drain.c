@@ -31,7 +31,7 @@ static bool stored_size_is_at_least(struct stream *s, uint64_t seq, uint64_t siz
            message_size(s->config.storage, m.subject, m.hdr, m.data) >= size;
 }
 
-static bool admits_growth(struct stream *s, uint64_t size)
+static bool may_grow_within_overdraft(struct stream *s, uint64_t size)
 {
     uint64_t bytes = bytes_with_proposals(s);
     if (s->mqtt.drain_ceiling == 0)
@@ -46,11 +46,11 @@ static bool admits_replacement(const struct incoming *d, uint64_t size)
     if (s->config.max_msgs_per_subject != 1 || store_subject_state(s->store, d->subject, &old) != STORE_OK ||
         old.msgs == 0)
         return false;
-    return admits_growth(s, size) || stored_size_is_at_least(s, old.last, size);
+    return may_grow_within_overdraft(s, size) || stored_size_is_at_least(s, old.last, size);
 }
 
 /* Returns whether the subject is that of an unacknowledged message's copy (mqtt/session/copies.c). */
-static bool is_sent_copy(slice subject)
+static bool is_copy_of_unacked_message(slice subject)
 {
     size_t last = subject.len;
     while (last > 0 && subject.ptr[last - 1] != '.')
@@ -70,7 +70,7 @@ bool mqtt_drain_admits(const struct incoming *d)
     if (kind == STREAM_KIND_MQTT_RELEASES)
         return bytes_with_proposals(d->s) + size <= PUBRELS_MAX;
     if (kind == STREAM_KIND_MQTT_STAGED)
-        return is_sent_copy(d->subject) && admits_growth(d->s, size);
+        return is_copy_of_unacked_message(d->subject) && may_grow_within_overdraft(d->s, size);
     bool is_removal = kind == STREAM_KIND_MQTT_RETAINED && d->data.len == 0;
     return (is_removal || kind == STREAM_KIND_MQTT_SESSIONS) && admits_replacement(d, size);
 }
@@ -86,7 +86,7 @@ bool mqtt_drain_may_use_headroom(const struct incoming *d)
                STREAM_OVERDRAFT;
 }
 
-/* The count of the stream's growth above a limit starts again once the server has room. */
+/* Resets the stream's allowance for growth above a storage limit, once the server has room again. */
 void mqtt_drain_note_room(struct stream *s)
 {
     if (s->options.quota.server_has_room(s->options.quota.ctx, false))

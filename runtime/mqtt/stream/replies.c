@@ -2,10 +2,11 @@
 #include "jetstream/stream/stream_private.h"
 #include "mqtt/stream/stream.h"
 
-/* An MQTT server waits for its own store to refuse a write that only asks for a mapped copy
- * (mqtt/publish/held_ack.h). That refusal begins like a PubAck, so that it names the domain. It has the usual
- * form if the domain does not fit. */
-bool mqtt_refuse(struct stream *s, slice reply, const struct js_failure *f, struct codec_out *out)
+/* An MQTT server waits for its own $MQTT_msgs to refuse a write that only asks for a mapped copy
+ * (mqtt/publish/held_ack.h). That refusal begins like a PubAck, so that it names the domain. If `out` is too
+ * small for that, the refusal has the usual form. */
+bool mqtt_count_and_format_refusal(struct stream *s, slice reply, const struct js_failure *f,
+                                   struct codec_out *out)
 {
     if (slice_starts(reply, SLICE_LIT("$MQTT.JSA.")) && !stream_kind_is_mqtt(s->view.traits.kind) &&
         f->error != JS_ERR_STREAM_DUPLICATE_MESSAGE_CONFLICT)
@@ -48,10 +49,10 @@ static bool is_release_id(slice id)
     return end > prefix.len && id.ptr[end - 1] == '-';
 }
 
-/* A mapped copy comes again with its release, and a singleton's response (mqtt/delivery/sealed.h) at any
- * time. The ID of a republished copy names a sequence, which a restored stream uses again. So it counts
- * longer only for a repeat, and since the time of the original (republish.c). */
-int64_t mqtt_id_window(const struct incoming *d, slice id)
+/* A mapped copy can be repeated with its PUBREL, and a single response (mqtt/delivery/sealed.h) at any time.
+ * A republished copy's ID contains a sequence, which a restored stream reuses. So that ID gets a longer
+ * window only in a resent copy, back to the time of the original (republish.c). */
+int64_t mqtt_duplicate_window_for_id(const struct incoming *d, slice id)
 {
     const slice mapped = SLICE_LIT("mapped-");
     if (is_release_id(slice_starts(id, mapped) ? slice_from(id, mapped.len) : id) ||

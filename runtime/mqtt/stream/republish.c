@@ -35,7 +35,7 @@ static bool has_qos(slice hdr)
 }
 
 /* Returns the number that names the stream in the IDs of its copies. */
-static uint64_t copy_origin(const struct stream *s)
+static uint64_t stream_hash_for_copy_ids(const struct stream *s)
 {
     return hash_bytes(s->config.name, (uint64_t)s->options.created);
 }
@@ -74,7 +74,7 @@ static void send_copy(struct stream *s, slice to, slice reply, const struct stor
     }
     if (has_id) {
         codec_out_put(out, SLICE_LIT("Nats-Msg-Id:copy-"));
-        codec_out_put(out, sink_digits(digits, copy_origin(s)));
+        codec_out_put(out, sink_digits(digits, stream_hash_for_copy_ids(s)));
         codec_out_byte(out, '-');
         codec_out_put(out, sink_digits(digits, m->seq));
         codec_out_put(out, SLICE_LIT("\r\n"));
@@ -148,7 +148,7 @@ static void record(struct stream *s, uint64_t from)
         s->mqtt.copies.from = from;
 }
 
-static bool needs_copy(const struct incoming *d)
+static bool needs_copy_in_mqtt_msgs(const struct incoming *d)
 {
     return d->s->mappings.republish != NULL && has_qos(d->hdr) && !has_waiting_publisher(d) &&
            transform_matches(d->s->mappings.republish, d->subject);
@@ -160,7 +160,7 @@ void mqtt_copies_prepare(const struct incoming *d)
     struct stream *s = d->s;
     if (d->entry->batch.len > 0 || d->entry->more) /* No fact may come between the messages of a batch. */
         return;
-    if (!needs_copy(d) || !load(s) || s->mqtt.copies.from != 0)
+    if (!needs_copy_in_mqtt_msgs(d) || !load(s) || s->mqtt.copies.from != 0)
         return;
     record(s, stream_last(s) + 1);
     s->mqtt.copies.record_at = d->now + RECORD_INTERVAL;
@@ -170,7 +170,7 @@ void mqtt_copies_prepare(const struct incoming *d)
 static slice reply_for(const struct stream *s, uint64_t seq, char text[REPLY_MAX])
 {
     return slice_make(text, (size_t)snprintf(text, REPLY_MAX, MQTT_COPIES_REPLY "%" PRIx64 ".%" PRIu64,
-                                             copy_origin(s), seq));
+                                             stream_hash_for_copy_ids(s), seq));
 }
 
 bool mqtt_republish(const struct incoming *d, slice to, const struct store_msg *m, uint64_t last,
@@ -179,7 +179,7 @@ bool mqtt_republish(const struct incoming *d, slice to, const struct store_msg *
     struct stream *s = d->s;
     char text[REPLY_MAX];
     const bool is_awaited = has_waiting_publisher(d);
-    if (to.ptr[0] == '$' || (!is_awaited && (s->mqtt.copies.from == 0 || !needs_copy(d)))) {
+    if (to.ptr[0] == '$' || (!is_awaited && (s->mqtt.copies.from == 0 || !needs_copy_in_mqtt_msgs(d)))) {
         republish(s, to, m, last, mark);
         return false;
     }
@@ -208,7 +208,7 @@ void mqtt_copies_confirm(struct stream *s, const struct stream_message *m)
 
 /* Sends the copy of a stored message, and adds its size to *bytes. Forgets a message that is gone or needs
  * none. Returns false if the store cannot read it now. */
-static bool send_again(struct stream *s, uint64_t seq, int64_t now, size_t *bytes)
+static bool resend_session_copy(struct stream *s, uint64_t seq, int64_t now, size_t *bytes)
 {
     struct mqtt_copies *c = &s->mqtt.copies;
     char text[REPLY_MAX];
@@ -241,7 +241,7 @@ static void continue_resending(struct stream *s, int64_t now)
             c->send_at = now + PASS_INTERVAL;
             return;
         }
-        if (!send_again(s, seq, now, &bytes)) {
+        if (!resend_session_copy(s, seq, now, &bytes)) {
             c->send_at = now + READ_PAUSE;
             return;
         }
@@ -250,7 +250,7 @@ static void continue_resending(struct stream *s, int64_t now)
     c->send_at = now + (c->awaited > 0 ? STEP_TIMEOUT : 0);
 }
 
-/* Returns the value for FACT_UNCOPIED. A message in flight relies on that fact, so it stays for it. */
+/* Returns the value for FACT_UNCOPIED. The fact is kept while a message in flight relies on it. */
 static uint64_t first_seq_without_copy(const struct stream *s)
 {
     uint64_t first, last;

@@ -1,4 +1,4 @@
-/* stream.h: what the stream engine does for MQTT. mqtt/hooks.h describes the hooks of its part `stream`.
+/* stream.h: what the stream engine does for MQTT. It implements mqtt_hooks.stream (mqtt/hooks.h).
  *
  *   drain.c      the writes that may exceed a storage limit
  *   replies.c    refusals, and how long the ID of a repeated write counts
@@ -12,7 +12,7 @@
 
 /* The reply subject of a copy has this prefix, a token that names the stream, and the message's sequence. */
 #define MQTT_COPIES_REPLY "$MQTT.copies."
-/* The header of a repeated copy, with the time since when $MQTT_msgs may have it already. */
+/* The header of a resent copy. It holds the earliest time at which $MQTT_msgs may have stored the copy. */
 #define MQTT_SINCE "Nmqtt-Since"
 
 /* Handles the PubAck of a copy, on a subject below MQTT_COPIES_REPLY. */
@@ -23,8 +23,9 @@ void mqtt_copies_confirm(struct stream *, const struct stream_message *);
 bool mqtt_drain_admits(const struct incoming *);
 bool mqtt_drain_may_use_headroom(const struct incoming *);
 void mqtt_drain_note_room(struct stream *);
-int64_t mqtt_id_window(const struct incoming *, slice id);
-bool mqtt_refuse(struct stream *, slice reply, const struct js_failure *, struct codec_out *out);
+int64_t mqtt_duplicate_window_for_id(const struct incoming *, slice id);
+bool mqtt_count_and_format_refusal(struct stream *, slice reply, const struct js_failure *,
+                                   struct codec_out *out);
 void mqtt_copies_prepare(const struct incoming *);
 bool mqtt_republish(const struct incoming *, slice to, const struct store_msg *, uint64_t last,
                     uint64_t mark);

@@ -174,7 +174,7 @@ static void adopt_token(struct mqtt_account *a, slice json)
     pthread_mutex_unlock(&a->lock);
 }
 
-static void continue_unless_error(struct mqtt_account *a, const char *error)
+static void request_next_stream_or_fail(struct mqtt_account *a, const char *error)
 {
     if (error != NULL)
         end_building(a, error);
@@ -196,11 +196,11 @@ static void on_stream_names(void *ctx, const struct mqtt_reply *r)
                      "old session streams ($MQTT_sess_*) in account \"%.*s\": " MQTT_OLD_LAYOUT_REMEDY,
                      LOG_SLICE(a->account->name));
     }
-    continue_unless_error(a, error[0] != '\0' ? error : NULL);
+    request_next_stream_or_fail(a, error[0] != '\0' ? error : NULL);
 }
 
-/* An old Go server had one stream for each session. The Go server 2.15 converts those only when it creates
- * $MQTT_sess, so that stream must not be created beside them. */
+/* An old Go server had one stream for each session. The Go server 2.15 converts those streams only when it
+ * creates $MQTT_sess itself, so midge must not create $MQTT_sess while they exist. */
 static void look_for_old_sessions(struct mqtt_account *a)
 {
     const struct mqtt_request q = {.kind = "SN",
@@ -252,7 +252,7 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
     if (missing && b->at == 0)
         look_for_old_sessions(a);
     else if (retained_existed)
-        mqtt_retained_check_layout(a, b->loop, r->data, continue_unless_error);
+        mqtt_retained_check_layout(a, b->loop, r->data, request_next_stream_or_fail);
     else
         request_next_stream(a);
 }
@@ -281,7 +281,7 @@ static void restore_queues(struct mqtt_account *a)
         load_retained(a);
 }
 
-static void on_record_of_domain(void *ctx, const struct mqtt_reply *r)
+static void on_domain_record_lookup_reply(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_account *a = ctx;
     SCOPED_RESPONSE answer;
@@ -300,7 +300,7 @@ static void look_for_records_with_domain(struct mqtt_account *a)
                                    .body = SLICE_LIT("{\"last_by_subj\":\"$MQTT.sess.*.*\"}")};
     a->may_have_other_names = a->may_have_other_names && a->had_records;
     if (!a->may_have_other_names || a->token[0] != '\0' ||
-        !mqtt_send_request(a, a->building.loop, &q, on_record_of_domain, a))
+        !mqtt_send_request(a, a->building.loop, &q, on_domain_record_lookup_reply, a))
         restore_queues(a);
 }
 

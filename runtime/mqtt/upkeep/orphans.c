@@ -58,8 +58,8 @@ static bool on_record(struct sweep *s, const struct mqtt_js_response *answer)
     if (answer->outcome != MQTT_ABSENT)
         return next_entry(s, answer);
     if (s->account->may_have_other_names && s->former_lookups < 2)
-        return send_sweep_request(s, mqtt_former_record_get(s->hash, s->former_lookups++ > 0, room),
-                                  on_record);
+        return send_sweep_request(
+            s, mqtt_former_domain_record_request(s->hash, s->former_lookups++ > 0, room), on_record);
     memcpy(body, s->hash, MQTT_HASH);
     const struct mqtt_request q = {.kind = "QR",
                                    .subject = mqtt_link_subject(s->account, "sweep", subject),

@@ -239,12 +239,12 @@ static void choose_will(struct watch *w, struct mqtt_session *s, int64_t now)
         life->will_due = 0;
 }
 
-/* Returns whether the session's will is left to the server that has stored it. That server is still running,
- * and can check the will's user, which this server cannot. */
-static bool leaves_will_to_its_server(const struct watch *w, const struct mqtt_session *s)
+/* Returns whether the server that has stored the session's will must publish it. That server is still
+ * running, and can check the will's user, which this server cannot. */
+static bool must_leave_will_to_its_server(const struct watch *w, const struct mqtt_session *s)
 {
     if (w->note.connected != 0 || was_written_here(w->reaper, &s->lifecycle) ||
-        !mqtt_will_is_of_other_site(s))
+        !mqtt_will_needs_remote_login_check(s))
         return false;
     const struct peer *p = peer_of(w->reaper, s->lifecycle.origin);
     return p != NULL && !p->dead;
@@ -266,7 +266,7 @@ static void reap(struct watch *w, slice id, enum mqtt_form form, const struct mq
     }
     const bool awaits_account =
         mqtt_will_awaits_account(r->account->host, w->note.connected != 0 ? w->note.will : s->will);
-    if (awaits_account || leaves_will_to_its_server(w, s)) {
+    if (awaits_account || must_leave_will_to_its_server(w, s)) {
         schedule(w, awaits_account ? ACCOUNTS_RETRY_NS : TICK);
         mqtt_session_unload(s);
         mqtt_session_close(s);
@@ -531,7 +531,7 @@ static void on_tick(void *ctx)
     mqtt_link_tick(r->account, r->loop);
     start_scan(r);
     sweep_if_due(r);
-    mqtt_mark_interrupted_releases(r->account, r->loop);
+    mqtt_mark_interrupted_qos2_releases(r->account, r->loop);
     probe_peers(r);
     if (mqtt_clock_check(r->account->host))
         mqtt_retained_expire(r->account, r->loop);

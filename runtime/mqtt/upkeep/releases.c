@@ -54,7 +54,8 @@ static bool send_step(struct sweep *s, struct mqtt_request q,
     return q.subject.len > 0 && mqtt_send_request(s->account, s->loop, &q, on_reply, s);
 }
 
-static bool ask_leader(struct sweep *s, slice id, bool (*step)(struct sweep *, struct mqtt_js_response *))
+static bool request_message_id_from_leader(struct sweep *s, slice id,
+                                           bool (*step)(struct sweep *, struct mqtt_js_response *))
 {
     char subject[MQTT_NAME];
     const struct mqtt_request q = {
@@ -71,8 +72,8 @@ static bool load(struct sweep *s, const char *body, bool (*step)(struct sweep *,
 
 static bool on_message(struct sweep *s, struct mqtt_js_response *answer);
 
-/* Loads the sweep's next message, unless the last step has failed. */
-static bool next_message(struct sweep *s, struct mqtt_js_response *answer)
+/* Loads the next message of $MQTT_qos2in, unless `answer` reports a failure. */
+static bool load_next_staged_message(struct sweep *s, struct mqtt_js_response *answer)
 {
     char body[2 * MQTT_NAME];
     snprintf(body, sizeof body, "{\"seq\":%llu,\"next_by_subj\":\">\"}",
@@ -97,7 +98,7 @@ static bool write_mark(struct sweep *s, bool lacks_copy)
                                    .subject = mqtt_release_mark_subject(staged, &subject),
                                    .hdr = slice_str(hdr),
                                    .body = mqtt_release_id(s->account, staged, id)};
-    return send_step(s, q, next_message);
+    return send_step(s, q, load_next_staged_message);
 }
 
 static bool on_mapped_copy_id_reply(struct sweep *s, struct mqtt_js_response *answer)
@@ -109,21 +110,22 @@ static bool on_message_id_reply(struct sweep *s, struct mqtt_js_response *answer
 {
     char id[MQTT_RECORD_SUBJECT], mapped[sizeof "mapped-" + MQTT_RECORD_SUBJECT];
     if (!answer->duplicate)
-        return next_message(s, answer);
+        return load_next_staged_message(s, answer);
     if (s->account->host->alone)
         return write_mark(s, false);
     mqtt_release_id(s->account, &s->current.message, id);
     snprintf(mapped, sizeof mapped, "mapped-%s", id);
-    return ask_leader(s, slice_str(mapped), on_mapped_copy_id_reply);
+    return request_message_id_from_leader(s, slice_str(mapped), on_mapped_copy_id_reply);
 }
 
-static bool on_marked_message(struct sweep *s, struct mqtt_js_response *answer)
+static bool delete_mark_if_message_is_gone(struct sweep *s, struct mqtt_js_response *answer)
 {
     char body[MQTT_NAME];
     const struct mqtt_request q = {.kind = "MD",
                                    .subject = SLICE_LIT("$JS.API.STREAM.MSG.DELETE.$MQTT_qos2in"),
                                    .body = mqtt_delete_body(s->current.message.seq, body)};
-    return answer->outcome == MQTT_ABSENT ? send_step(s, q, next_message) : next_message(s, answer);
+    return answer->outcome == MQTT_ABSENT ? send_step(s, q, load_next_staged_message)
+                                          : load_next_staged_message(s, answer);
 }
 
 /* Removes the digits at the end of the text, and returns them. */
@@ -137,7 +139,7 @@ static slice take_last_number(slice *text)
     return digits;
 }
 
-static bool take_last_byte(slice *text, char byte)
+static bool remove_trailing_byte_if_equal(slice *text, char byte)
 {
     const bool has = text->len > 0 && text->ptr[text->len - 1] == (uint8_t)byte;
     *text = slice_first(*text, text->len - has);
@@ -159,32 +161,34 @@ static bool on_message(struct sweep *s, struct mqtt_js_response *answer)
     answer->memory = NULL;
     slice rest = answer->message.subject;
     const slice number = take_last_number(&rest);
-    if (take_last_byte(&rest, '.'))
-        return ask_leader(s, mqtt_release_id(s->account, &answer->message, text), on_message_id_reply);
+    if (remove_trailing_byte_if_equal(&rest, '.'))
+        return request_message_id_from_leader(s, mqtt_release_id(s->account, &answer->message, text),
+                                              on_message_id_reply);
     const bool is_mark = number.len > 0 && number.len <= DIGITS_MAX && number.ptr[0] != '0' &&
-                         take_last_byte(&rest, '-') && take_last_number(&rest).len > 0 &&
-                         take_last_byte(&rest, '.');
+                         remove_trailing_byte_if_equal(&rest, '-') && take_last_number(&rest).len > 0 &&
+                         remove_trailing_byte_if_equal(&rest, '.');
     snprintf(text, sizeof text, "{\"seq\":%.*s}", LOG_SLICE(slice_first(number, DIGITS_MAX)));
-    return is_mark ? load(s, text, on_marked_message) : next_message(s, answer);
+    return is_mark ? load(s, text, delete_mark_if_message_is_gone) : load_next_staged_message(s, answer);
 }
 
-static bool on_staged_info(struct sweep *s, struct mqtt_js_response *answer)
+static bool on_staging_stream_info_reply(struct sweep *s, struct mqtt_js_response *answer)
 {
     s->staged_end = answer->state.last_seq;
-    return answer->has_state && next_message(s, answer);
+    return answer->has_state && load_next_staged_message(s, answer);
 }
 
-/* If $MQTT_msgs ends before the sequence that earlier sweeps have covered, it has been replaced. */
+/* If $MQTT_msgs ends below the last sequence already checked, that stream has been recreated. */
 static bool on_message_ids_reply(struct sweep *s, struct mqtt_js_response *answer)
 {
     const struct mqtt_request q = {.kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO.$MQTT_qos2in")};
     s->ids_end = answer->newest;
     if (!answer->has_error && answer->newest < s->account->marking.covered)
         s->account->marking.covered = 0;
-    return !answer->has_error && answer->seq > s->account->marking.covered && send_step(s, q, on_staged_info);
+    return !answer->has_error && answer->seq > s->account->marking.covered &&
+           send_step(s, q, on_staging_stream_info_reply);
 }
 
-void mqtt_mark_interrupted_releases(struct mqtt_account *a, struct net_loop *l)
+void mqtt_mark_interrupted_qos2_releases(struct mqtt_account *a, struct net_loop *l)
 {
     const bool is_due = l->now >= a->marking.next_at && (!a->host->alone || a->had_staged || a->stages);
     if (!is_due || !mqtt_link_is_known(a))
@@ -192,6 +196,6 @@ void mqtt_mark_interrupted_releases(struct mqtt_account *a, struct net_loop *l)
     struct sweep *s = must_malloc(sizeof *s);
     *s = (struct sweep){.account = a, .loop = l};
     a->marking.next_at = INT64_MAX;
-    if (!ask_leader(s, SLICE_EMPTY, on_message_ids_reply))
+    if (!request_message_id_from_leader(s, SLICE_EMPTY, on_message_ids_reply))
         end_sweep(s);
 }

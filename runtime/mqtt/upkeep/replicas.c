@@ -111,7 +111,7 @@ static void on_info(void *ctx, const struct mqtt_reply *r)
         on_updated(a, r);
         return;
     }
-    char *raised = must_text(config.ptr, config.len);
+    char *raised = must_copy_as_string(config.ptr, config.len);
     raised[(size_t)(find(config, TWO_REPLICAS) - config.ptr) + strlen(TWO_REPLICAS) - 2] = '3';
     log_inf(a->host->clients->log, "Adding a third replica to MQTT stream '%.*s > %s'",
             LOG_SLICE(a->account->name), mqtt_stream_name(a->raising.stream));

@@ -42,6 +42,6 @@ void mqtt_sweep_orphans(struct mqtt_account *a, struct net_loop *l);
 /* ---- releases.c ---- */
 
 /* [first loop] Starts to mark the interrupted releases of QoS 2 messages, if that is due. */
-void mqtt_mark_interrupted_releases(struct mqtt_account *a, struct net_loop *l);
+void mqtt_mark_interrupted_qos2_releases(struct mqtt_account *a, struct net_loop *l);
 
 #endif

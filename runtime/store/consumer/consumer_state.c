@@ -214,8 +214,9 @@ void consumer_state_track_again(struct consumer_state *s, const struct consumer_
     }
 }
 
-/* The consumer sequence only tells a repeated ack from a wrong one. With ack policy all, older servers
- * have raised the floor to a redelivery, so it may lie above those of messages that are still pending. */
+/* `dseq` only serves to tell a repeated ack from a wrong one. With ack policy all, older servers raised the
+ * ack floor to a redelivery's consumer sequence, so the floor may lie above messages that are still pending.
+ */
 enum store_rc consumer_state_acked(struct consumer_state *s, const struct consumer_policy *p, uint64_t dseq,
                                    uint64_t sseq)
 {
@@ -311,7 +312,7 @@ bool consumer_state_reconcile(struct consumer_state *s, uint64_t last)
         passed->a = last + 1;
         bound_moved = true;
     }
-    /* A later message may reuse a lost one's sequence, and its ack must not delete that one's dead letter. */
+    /* A new message may reuse a lost message's sequence. Its ack must not delete the old dead letter. */
     for (const struct seqmap_entry *e;
          (e = seqmap_after(remarks_of(&s->remarks, REMARK_KEPT), last)) != NULL;)
         (void)remarks_set(&s->remarks, &(struct remark){.kind = REMARK_KEPT, .key = e->key});

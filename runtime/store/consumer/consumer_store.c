@@ -728,8 +728,8 @@ enum store_rc consumer_store_write_meta(struct consumer_store *c, slice meta, in
 
 /* ---- durability ---- */
 
-/* Returns how long a flush may wait for a store that is not saved. If the write in flight has all changes,
- * only its failure needs a flush. Thousands of consumers that wait for a slow disk then look less often. */
+/* Returns the delay until the next flush of unsaved changes. If the write in flight has all changes, the
+ * delay grows with that write's duration, so that thousands of consumers do not poll a slow disk. */
 static int64_t flush_delay(const struct consumer_store *c)
 {
     const int64_t waited =

@@ -48,8 +48,8 @@ enum remark_kind {
     REMARK_RULES, /* a: consumer_config_rules_digest of the last leader of a replicated consumer */
     /* key: a message that was acknowledged while no ack was expected for it. b: its timestamp. */
     REMARK_LATE_ACK,
-    /* key: a pending message, with which the remark ends. Its last allowed delivery is recorded, but is not
-     * known to have been sent. */
+    /* key: a pending message. Its last allowed delivery is recorded, but may not have been sent. The remark
+     * ends when the message is no longer pending. */
     REMARK_UNSENT,
     /* key: a pending message, with which the remark ends. It has left the stream while a worker has it. */
     REMARK_GONE,

@@ -249,7 +249,7 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
         return fs->failed;
     uint64_t written = fs->written;
     fs_age_searches(fs, now);
-    doubt_copy_remaining_blocks(fs);
+    doubt_recopy_blocks_with_failed_fsync(fs);
     fs_probe_disk(fs);
     inherited_maintain(fs);
     enum store_rc rc = fs_renew_suspects(fs);
@@ -279,8 +279,7 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
     return rc != STORE_OK ? rc : recorded;
 }
 
-/* Returns true if fs_maintain may have work without a deadline. Only its visits show what sealed blocks
- * need. */
+/* Returns true if fs_maintain may have work without a deadline. It must visit a sealed block to know. */
 static bool has_work_without_deadline(struct file_store *fs)
 {
     struct store_status status;
@@ -290,7 +289,7 @@ static bool has_work_without_deadline(struct file_store *fs)
            fs->upkeep.sync_wanted || fs->upkeep.index.len > 0 || fs->gaps != NULL ||
            fs->unrenewed.count > 0 || fs->inherited.unsaved || fs->over_limits || fs->limit_work.totals ||
            fs->limit_work.excess > 0 || fs_has_unrecorded(fs) || fs->meta_in_doubt ||
-           store_notes_status(&fs->base).lags || inventory_has_work(fs);
+           store_notes_status(&fs->base).lags || inventory_has_unwritten_changes(fs);
 }
 
 int64_t store_maintenance_due(struct store *s, int64_t now)

@@ -26,8 +26,8 @@ typedef void (*stream_state_source_fn)(void *ctx, slice name, uint64_t seq, slic
 bool stream_state_get_head(slice bytes, struct stream_state_head *, slice *blocks, stream_state_source_fn,
                            void *ctx);
 
-/* The next delete block: a range with *count > 0, or else a set (which the caller frees). false at the end,
- * and r->bad when something malformed follows. */
+/* Reads the next delete block, which is a range if *count > 0, and otherwise a set that the caller frees.
+ * Returns false at the end, and also sets r->bad if the input is malformed. */
 bool stream_state_get_block(struct byte_reader *r, uint64_t *first, uint64_t *count, struct seqset *);
 
 #endif

@@ -138,7 +138,8 @@ static void run_account_backup(void)
             print_step(++step, all, s, SLICE_LIT("was deleted meanwhile"));
             continue;
         }
-        /* No job moves to a mirror, so the backup leases begin with the first stream that is none. */
+        /* A mirror needs no backup lease, so the leases are taken at the first stream that is not a mirror.
+         */
         if (!has_leases && json_get(s->config, "mirror").len == 0) {
             unleased = account_leases_take(all);
             has_leases = true;
@@ -157,7 +158,7 @@ static void run_account_backup(void)
     if (saved == 0)
         cli_fail(CLI_NOT_FOUND, "the account has no streams to back up");
     account_files_commit(operand(0), all, began);
-    account_leases_warn(unleased);
+    account_leases_warn_of_missing_lease(unleased);
     output_line("Backed up %zu streams to %s", saved, operand(0));
 }
 
@@ -269,7 +270,7 @@ static bool is_restored(const struct account_stream *s)
 }
 
 /* Returns whether the messages before the existing stream's first have expired, or may have by their TTLs. */
-static bool has_lost_only_expired(const struct account_stream *s)
+static bool may_missing_messages_have_expired(const struct account_stream *s)
 {
     int64_t age = json_get_int(s->config, "max_age");
     return json_get_bool(s->config, "allow_msg_ttl") ||
@@ -277,10 +278,10 @@ static bool has_lost_only_expired(const struct account_stream *s)
             json_get_time(s->info, "ts") - s->backup.time_before >= age);
 }
 
-/* Fails if streams of the backup exist and were not restored by an earlier attempt. A restored stream with
- * fewer messages than its backup is refused too, because the user may want those back. A queue may have given
- * them to its restored copy. Only an attempt that continues an unfinished one skips a stream whose messages
- * have expired. */
+/* Fails if a stream of the backup exists, unless an earlier attempt has restored it. It also fails if such a
+ * restored stream has lost messages since, because the user may want those back. Two losses are accepted:
+ * messages that a restored mirror or source has taken from a queue, and expired messages if the earlier
+ * attempt is unfinished. */
 static void refuse_existing(struct account_streams all)
 {
     bool unfinished = false;
@@ -289,9 +290,9 @@ static void refuse_existing(struct account_streams all)
     struct json_list names = json_list_new();
     for (const struct account_stream *s = all.items; s < all.items + all.count; s++) {
         bool has_fewer = json_get_int(s->info, "state.messages") < s->backup.totals.messages &&
-                         !account_is_drained_by_copy(all, s);
+                         !account_queue_has_mirror_or_source(all, s);
         if (s->info.len > 0 && !is_unused_by_mqtt(s) &&
-            (!is_restored(s) || (has_fewer && !(unfinished && has_lost_only_expired(s)))))
+            (!is_restored(s) || (has_fewer && !(unfinished && may_missing_messages_have_expired(s)))))
             json_list_add(&names, json_of_text(s->backup.name));
     }
     if (names.count > 0)
@@ -321,9 +322,9 @@ static void check_skipped(const char *directory, struct account_streams all)
 
 /* Fails if --replace would put the streams of another account in place of existing ones. A backup of the
  * `nats` tool or of release 0.6.0 does not name its account. */
-static void refuse_other_account(struct account_streams all)
+static void refuse_replace_from_other_account(struct account_streams all)
 {
-    slice theirs = json_get_text(all.items->record, "account"), own = account_files_own_account();
+    slice theirs = json_get_text(all.items->record, "account"), own = account_files_target_account_name();
     bool replaces = false;
     if (theirs.len == 0 || slice_eq(theirs, own) ||
         (flag_given("from-account") && slice_eq_str(theirs, flag_text("from-account"))))
@@ -339,7 +340,7 @@ static void refuse_other_account(struct account_streams all)
                  CLI_S(theirs), CLI_S(own.len > 0 ? own : SLICE_LIT("an unknown one")), CLI_S(theirs));
 }
 
-static bool is_outside_backup(struct account_streams all, slice origin)
+static bool is_origin_outside_backup(struct account_streams all, slice origin)
 {
     return json_get_text(origin, "external.api").len > 0 ||
            account_find(all, json_get_text(origin, "name")) == NULL;
@@ -350,9 +351,9 @@ static bool is_outside_backup(struct account_streams all, slice origin)
 static bool has_origin_outside_backup(struct account_streams all, const struct account_stream *s)
 {
     slice mirror = json_get(s->config, "mirror");
-    bool outside = mirror.len > 0 && is_outside_backup(all, mirror);
+    bool outside = mirror.len > 0 && is_origin_outside_backup(all, mirror);
     for (struct json_walk w = json_walk_of(json_get(s->config, "sources")); json_next(&w);)
-        outside |= is_outside_backup(all, w.value);
+        outside |= is_origin_outside_backup(all, w.value);
     return outside;
 }
 
@@ -366,7 +367,7 @@ static void run_account_restore(void)
         refuse_replacing_failed(all);
     find_existing(all);
     if (flag_on("replace"))
-        refuse_other_account(all);
+        refuse_replace_from_other_account(all);
     for (size_t i = 0; i < all.count; i++) {
         choose_config(&all.items[i]);
         account_files_check(&all.items[i]);

@@ -63,7 +63,7 @@ const char *account_files_begin(const char *directory);
  * directory, with a warning. `began` is a time as JSON. */
 void account_files_commit(const char *directory, struct account_streams, slice began);
 /* Returns the name of the account that the command reaches, as a record has it, or an empty slice. */
-slice account_files_own_account(void);
+slice account_files_target_account_name(void);
 /* Removes a backup that this process has begun, with its directory. */
 void account_files_remove(const char *directory);
 /* Returns the backup's streams that are not skipped, after it has checked all but their archives. */
@@ -95,7 +95,7 @@ void account_redrives_after(struct account_streams, const struct account_stream 
  * stream that gets no lease although jobs can leave it. */
 const struct account_stream *account_leases_take(struct account_streams);
 /* Warns that the stream has no backup lease. NULL is allowed. */
-void account_leases_warn(const struct account_stream *unleased);
+void account_leases_warn_of_missing_lease(const struct account_stream *unleased);
 /* Releases the lease of a stream that has just been saved. Fails if it has lapsed, and a job may be missing.
  */
 void account_leases_release(struct account_streams, const struct account_stream *);
@@ -108,7 +108,7 @@ void account_order_backup(struct account_streams);
 void account_order_restore(struct account_streams);
 /* Returns whether the stream is a queue whose messages a mirror or sourcing stream of the backup takes, and
  * that stream exists on the server. */
-bool account_is_drained_by_copy(struct account_streams, const struct account_stream *);
+bool account_queue_has_mirror_or_source(struct account_streams, const struct account_stream *);
 /* Marks the next stream in the order as taken and returns it, or NULL after the last. In a backup it may wait
  * for a mirror. */
 struct account_stream *account_order_next(struct account_streams);

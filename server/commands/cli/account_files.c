@@ -190,8 +190,8 @@ const char *account_files_begin(const char *directory)
     return writing;
 }
 
-/* A prefix that does not name a domain leads through an import to another account than the user's. */
-slice account_files_own_account(void)
+/* An API prefix without a domain leads through an import, so the account is then not the user's own. */
+slice account_files_target_account_name(void)
 {
     slice account = connection_account(), prefix = slice_str(settings_get()->api_prefix);
     return account.len == 0 || slice_starts(prefix, SLICE_LIT("$JS."))
@@ -201,7 +201,7 @@ slice account_files_own_account(void)
 
 void account_files_commit(const char *directory, struct account_streams all, slice began)
 {
-    slice account = json_of_text(account_files_own_account());
+    slice account = json_of_text(account_files_target_account_name());
     for (size_t i = 0; i < all.count; i++) {
         const struct account_stream *s = &all.items[i];
         size_t next = (i + 1) % all.count;

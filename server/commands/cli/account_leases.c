@@ -6,7 +6,7 @@
 
 #define RENEW_INTERVAL NS_PER_SECOND
 
-/* The errors of a server without leases: it refuses the unknown member, or misses the deliver subject. */
+/* A server without leases either refuses the unknown JSON member, or reports a missing deliver subject. */
 enum { API_BAD_DELIVER_SUBJECT = 10015, LEASE_ID_LEN = 22 };
 
 static slice request(const struct account_stream *s, const char *member, slice id, bool has_consumers)
@@ -46,7 +46,8 @@ const struct account_stream *account_leases_take(struct account_streams all)
         /* After any other error the lease counts as taken, and its release fails as if it had lapsed. */
         if (is_wanted && is_offered) {
             s->lease = id;
-            connection_repeat(cli_format("$JS.SNAPSHOT.ACK.lease.%.*s", CLI_S(id)), RENEW_INTERVAL);
+            connection_publish_periodically(cli_format("$JS.SNAPSHOT.ACK.lease.%.*s", CLI_S(id)),
+                                            RENEW_INTERVAL);
         } else if (unleased == NULL && may_move_jobs_to_other_stream(s->info)) {
             unleased = s;
         }
@@ -54,7 +55,7 @@ const struct account_stream *account_leases_take(struct account_streams all)
     return unleased;
 }
 
-void account_leases_warn(const struct account_stream *unleased)
+void account_leases_warn_of_missing_lease(const struct account_stream *unleased)
 {
     if (unleased != NULL)
         cli_note("warning: %s, so the backup can lack jobs that workers have moved meanwhile from a stream "
@@ -64,8 +65,8 @@ void account_leases_warn(const struct account_stream *unleased)
 }
 
 /* Returns a stream that has been saved, and has since stored a client's message, or NULL. */
-static const struct account_stream *find_grown_stream(struct account_streams all,
-                                                      const struct account_stream *but)
+static const struct account_stream *find_stream_written_since_backup(struct account_streams all,
+                                                                     const struct account_stream *but)
 {
     for (const struct account_stream *s = all.items; s < all.items + all.count; s++) {
         if (s != but && s->directory != NULL && json_get(s->config, "subjects").len > 0 &&
@@ -81,7 +82,7 @@ void account_leases_release(struct account_streams all, const struct account_str
         return;
     slice info = api_stream_info(s->name);
     const struct account_stream *grown =
-        info.len > 0 && may_move_jobs_to_other_stream(info) ? find_grown_stream(all, s) : NULL;
+        info.len > 0 && may_move_jobs_to_other_stream(info) ? find_stream_written_since_backup(all, s) : NULL;
     if (grown != NULL)
         cli_fail(
             CLI_FAILED,

@@ -76,7 +76,7 @@ static unsigned backup_rank(const struct account_stream *s)
     return keeps_messages(s);
 }
 
-/* Of two queues, the one with tighter limits is saved first, because the first needs no backup lease. */
+/* Of two queues, the one with tighter limits is saved first, because the first saved needs no lease. */
 static int64_t limit_tightness_of(const struct account_stream *s)
 {
     if (json_get_int(s->config, "max_msgs_per_subject") > 0)
@@ -169,7 +169,7 @@ static bool yields_to_mirrors(struct account_stream *origin)
 
 /* ---- restores ---- */
 
-bool account_is_drained_by_copy(struct account_streams all, const struct account_stream *origin)
+bool account_queue_has_mirror_or_source(struct account_streams all, const struct account_stream *origin)
 {
     if (keeps_messages(origin))
         return false;

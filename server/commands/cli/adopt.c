@@ -26,14 +26,14 @@ struct adoption {
 static char advice[2 * 256];
 
 /* Prints how to continue an interrupted command, unless a failure has printed that advice already. */
-static void note_interruption(void)
+static void print_resume_advice_after_signal(void)
 {
-    if (interrupt_is_signal())
+    if (interrupt_was_caused_by_signal())
         cli_note("%s", advice);
 }
 
-/* Returns the header lines that an adopted entry keeps. The server's would act on the stream again. */
-static slice kept_headers(const struct adoption *a, slice headers)
+/* Returns the header lines to republish. The server's own headers are left out, or they would act again. */
+static slice headers_to_republish(const struct adoption *a, slice headers)
 {
     struct codec_out out = cli_buffer();
     slice value;
@@ -57,11 +57,11 @@ static slice get(const struct adoption *a, slice request)
     return api_error(reply) == API_NO_MESSAGE ? SLICE_EMPTY : json_get(api_check(reply, a->what), "message");
 }
 
-/* Writes the entry to the subject, unless that has a client's write, or has got this entry already. */
+/* Publishes the entry on the subject, unless a client has written that key or the entry is there already. */
 static void write_entry(struct adoption *a, slice entry, slice subject)
 {
     const int64_t seq = json_get_int(entry, "seq");
-    const slice kept = kept_headers(a, json_get_bytes(entry, "hdrs"));
+    const slice kept = headers_to_republish(a, json_get_bytes(entry, "hdrs"));
     const bool is_plain = strcmp(settings_get()->api_prefix, "$JS.API") == 0 || !slice_eq_str(a->root, "$KV");
     for (int64_t expected = 0;;) {
         const slice headers = cli_format("NATS/1.0\r\n%.*s" ADOPTED_HEADER
@@ -96,7 +96,7 @@ static slice bucket_in(slice entry, slice *rest)
 }
 
 /* Republishes the entries. It purges the originals after each bucket's entries, to make room. */
-static void adopt_batch(struct adoption *a, const slice *entries, size_t count)
+static void republish_entry_batch(struct adoption *a, const slice *entries, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         slice rest, next_rest;
@@ -115,7 +115,7 @@ static void adopt_batch(struct adoption *a, const slice *entries, size_t count)
     }
 }
 
-int64_t adopt_entries(const char *stream)
+int64_t adopt_promoted_mirror_entries(const char *stream)
 {
     const bool is_kv = slice_starts(slice_str(stream), SLICE_LIT(KV_PREFIX));
     const char *name = stream + strlen(is_kv ? KV_PREFIX : OBJECT_PREFIX);
@@ -123,7 +123,7 @@ int64_t adopt_entries(const char *stream)
              "some entries still have their origin's name, and `midge %s adopt %s` continues with them",
              is_kv ? "kv" : "object", name);
     const char *outer_advice = cli_add_to_failure(advice);
-    interrupt_undo_with(note_interruption);
+    interrupt_undo_with(print_resume_advice_after_signal);
     struct adoption a = {.stream = stream,
                          .what = cli_format("bucket %s", name),
                          .root = slice_str(is_kv ? "$KV" : "$O"),
@@ -146,7 +146,7 @@ int64_t adopt_entries(const char *stream)
             g.next = api_sum(json_get_int(one, "seq"), 1);
         }
         if (count > 0)
-            adopt_batch(&a, entries, count);
+            republish_entry_batch(&a, entries, count);
         cli_scope_end(outer);
     }
     interrupt_undo_with(NULL);
@@ -162,5 +162,5 @@ void adopt_command(enum bucket_kind kind)
         "write the entries that bucket %s has under other names again under its own, with new revisions",
         operand(0));
     output_line("Entries that bucket %s has adopted: %lld", operand(0),
-                (long long)adopt_entries(bucket_stream(kind, operand(0))));
+                (long long)adopt_promoted_mirror_entries(bucket_stream(kind, operand(0))));
 }

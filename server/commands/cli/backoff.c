@@ -23,7 +23,7 @@ static slice linear_backoff(void)
 }
 
 /* Returns the flag's waits as a JSON array of ns, or an empty slice if it removes the backoff. */
-static slice given_waits(void)
+static slice delays_from_backoff_flag(void)
 {
     slice text = slice_str(flag_text("backoff"));
     struct json_list waits = json_list_new();
@@ -39,32 +39,32 @@ slice backoff_setting(slice config)
     return json_get_text(json_get_key(json_get(config, "metadata"), SLICE_LIT(SETTING)), "");
 }
 
-static slice without_setting(slice config)
+static slice config_without_midge_backoff(slice config)
 {
     return backoff_setting(config).len > 0 ? json_set(config, "metadata." SETTING, SLICE_EMPTY) : config;
 }
 
-static slice with_plain_backoff(slice config, const char *why)
+static slice config_with_standard_backoff(slice config, const char *why)
 {
     cli_note(
         "warning: %s, so --backoff sets the plain backoff: its waits replace the ack wait, and a NAK without "
         "a delay skips them",
         why);
-    return json_set(without_setting(config), "backoff", given_waits());
+    return json_set(config_without_midge_backoff(config), "backoff", delays_from_backoff_flag());
 }
 
-slice backoff_apply(slice config)
+slice backoff_apply_flag_to_config(slice config)
 {
     if (!flag_given("backoff"))
         return config;
-    const slice waits = given_waits();
+    const slice waits = delays_from_backoff_flag();
     struct codec_out list = cli_buffer();
     if (waits.len == 0)
-        return json_set(without_setting(config), "backoff", SLICE_EMPTY);
+        return json_set(config_without_midge_backoff(config), "backoff", SLICE_EMPTY);
     if (!slice_eq_str(json_get_text(config, "ack_policy"), "explicit"))
-        return with_plain_backoff(config, "the ack policy is not explicit");
+        return config_with_standard_backoff(config, "the ack policy is not explicit");
     if (!slice_eq_str(connection_info()->go, "midge"))
-        return with_plain_backoff(config, "the server is not midge");
+        return config_with_standard_backoff(config, "the server is not midge");
     for (struct json_walk w = json_walk_of(waits); json_next(&w);) {
         char text[CODEC_DURATION_TEXT];
         codec_out_put(&list, slice_str(list.len > 0 ? "," : ""));
@@ -77,13 +77,13 @@ slice backoff_apply(slice config)
                     json_of_text(codec_out_slice(&list)));
 }
 
-bool backoff_fall_back(slice *config, slice reply)
+bool backoff_fall_back_to_standard_field(slice *config, slice reply)
 {
     const char *error = cli_str(json_get_text(reply, "error.description"));
     const bool is_unknown = api_error(reply) == JS_ERR_REQUIRED_API_LEVEL ||
                             (strstr(error, SETTING) != NULL && strstr(error, "is unknown") != NULL);
     if (!flag_given("backoff") || backoff_setting(*config).len == 0 || !is_unknown)
         return false;
-    *config = with_plain_backoff(*config, "a Go server or an earlier midge takes part");
+    *config = config_with_standard_backoff(*config, "a Go server or an earlier midge takes part");
     return true;
 }

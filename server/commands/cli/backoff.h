@@ -7,10 +7,10 @@
 
 #include "server/commands/cli/cli.h"
 
-slice backoff_apply(slice config);
+slice backoff_apply_flag_to_config(slice config);
 /* If the server has refused `*config` because of midge.backoff, replaces that setting by the API's `backoff`
  * and returns true. */
-bool backoff_fall_back(slice *config, slice reply);
+bool backoff_fall_back_to_standard_field(slice *config, slice reply);
 /* Returns the value of midge.backoff, or an empty slice. */
 slice backoff_setting(slice config);
 

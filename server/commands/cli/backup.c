@@ -299,8 +299,8 @@ static slice snapshot_request(slice chunks, slice lease)
     return json_set(request, "jsck", flag_on("check") ? SLICE_LIT("true") : SLICE_EMPTY);
 }
 
-/* Also asks for the server runs that have written the stream, by which the next backup recognizes its
- * history. Other servers refuse that member. */
+/* Requests the snapshot, and also the list of server runs that have written the stream. The next backup
+ * recognizes the stream's history by that list. Other servers refuse this part of the request. */
 static slice begin_snapshot(slice stream, slice request)
 {
     const slice suffix = cli_format("STREAM.SNAPSHOT.%.*s", CLI_S(stream));
@@ -391,7 +391,7 @@ static slice without_members(slice json, const char *path, slice prefix)
 
 slice backup_config(const struct stream_backup *b)
 {
-    slice config = flags_apply(config_file_of_stream(b->config));
+    slice config = flags_apply(config_file_read_stream_config(b->config));
     if (json_get_text(config, "placement.cluster").len + json_get_list(config, "placement.tags").len == 0)
         config = json_set(config, "placement", SLICE_EMPTY);
     /* This key is left over from an interrupted recovery. */

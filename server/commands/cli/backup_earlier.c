@@ -110,9 +110,9 @@ static slice take_run(slice *runs, int64_t *start)
     return id;
 }
 
-/* Returns whether the later state lacks the server run that wrote the end of the earlier one, or has left
- * that run before that end. This needs no messages, but both states must list their runs. */
-static bool has_diverged(slice earlier, slice later)
+/* Returns whether the stream's history has diverged: the later state lacks the server run that wrote the
+ * earlier state's last message, or that run ends sooner there. Both states must list their runs. */
+static bool has_stream_history_diverged(slice earlier, slice later)
 {
     slice was = json_get_text(earlier, "midge_runs"), is = json_get_text(later, "midge_runs");
     const int64_t last = json_get_int(earlier, "last_seq");
@@ -160,7 +160,7 @@ const char *backup_lacks(struct backup_files earlier, struct backup_files later)
                        messages, CLI_S(name)));
     /* A mirror is exempt, because it fetches the same messages again. */
     if (messages > 0 && json_get(is, "config.mirror").len == 0 &&
-        has_diverged(json_get(was, "state"), json_get(is, "state")))
+        has_stream_history_diverged(json_get(was, "state"), json_get(is, "state")))
         return cli_str(cli_format("proof that stream %.*s was not created again or set back", CLI_S(name)));
     if (messages > 0 && was_emptied(is) && !is_brokers)
         return cli_str(cli_format("all %lld messages of stream %.*s", messages, CLI_S(name)));

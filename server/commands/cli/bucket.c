@@ -63,13 +63,13 @@ static slice with_flags(slice config)
 
 void bucket_add(enum bucket_kind kind)
 {
-    slice config =
-        copies_with_flags(with_flags(bucket_config(kind, bucket_operand())), bucket_stream(kind, ""));
+    slice config = copies_apply_mirror_and_source_flags(with_flags(bucket_config(kind, bucket_operand())),
+                                                        bucket_stream(kind, ""));
     if (json_get(config, "mirror").len > 0)
         config = json_set(config, "subjects", SLICE_EMPTY);
     stream_create(cli_format("bucket %s", operand(0)),
-                  copies_with_transforms(bucket_stream(kind, operand(0)), SLICE_EMPTY, config,
-                                         copies_request_origin_config));
+                  copies_add_bucket_transforms(bucket_stream(kind, operand(0)), SLICE_EMPTY, config,
+                                               copies_request_origin_config));
     output_line("Bucket %s was created", operand(0));
 }
 

@@ -56,7 +56,7 @@ static int by_server_name(const void *a, const void *b)
                      json_get_text(*(const slice *)b, "server.name"));
 }
 
-struct cluster_replies cluster_try_gather(slice subject, slice body)
+struct cluster_replies cluster_try_gather_replies(slice subject, slice body)
 {
     struct cluster_replies r = {cli_alloc(SERVERS_MAX * sizeof(slice)), 0};
     slice inbox = connection_inbox();
@@ -72,7 +72,7 @@ struct cluster_replies cluster_try_gather(slice subject, slice body)
 
 struct cluster_replies cluster_gather(slice subject, slice body)
 {
-    const struct cluster_replies r = cluster_try_gather(subject, body);
+    const struct cluster_replies r = cluster_try_gather_replies(subject, body);
     if (r.count == 0)
         cli_fail(CLI_NO_REPLY, "no server has answered %.*s", CLI_S(subject));
     return r;

@@ -61,7 +61,7 @@ static struct connection {
         char *subject, *queue;
     } subs[SUBS_MAX + 1]; /* by sid */
     char *inbox;
-    char *repeated; /* The subject of connection_repeat, or NULL. */
+    char *repeated; /* The subject of connection_publish_periodically, or NULL. */
     int64_t repeat_at, repeat_interval;
     char *account; /* the user's account, from the INFO after the login; or NULL */
     /* The inbox prefix that the server has named in the INFO after the login. */
@@ -80,7 +80,7 @@ static struct cli_socket *current_socket(void)
 
 static char *heap_text(slice text)
 {
-    char *copy = must_text(slice_ptr(text), text.len);
+    char *copy = must_copy_as_string(slice_ptr(text), text.len);
     return copy;
 }
 
@@ -269,7 +269,7 @@ static bool connect_socket(const struct server_url *url, int64_t deadline)
 {
     connection_close();
     codec_server_init(&nc.parser);
-    nc.in.grow = nc.out.grow = array_must_grow_out;
+    nc.in.grow = nc.out.grow = array_must_grow_output_buffer;
     nc.in.len = nc.out.len = nc.at = 0;
     nc.open = true;
     nc.refused = nc.logged_in = false;
@@ -536,7 +536,7 @@ slice connection_account(void)
     return nc.account != NULL ? slice_str(nc.account) : SLICE_EMPTY;
 }
 
-void connection_repeat(slice subject, int64_t interval)
+void connection_publish_periodically(slice subject, int64_t interval)
 {
     free(nc.repeated);
     nc.repeated = heap_text(subject);

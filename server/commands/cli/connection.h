@@ -68,7 +68,7 @@ slice connection_inbox(void);
 void connection_publish(slice subject, slice reply, slice headers, slice payload);
 /* From here on publishes an empty message to the subject at this interval, while the command waits for the
  * server. */
-void connection_repeat(slice subject, int64_t interval);
+void connection_publish_periodically(slice subject, int64_t interval);
 /* Returns the name of the user's account, or an empty slice if the server does not send it. */
 slice connection_account(void);
 /* Returns after the server has processed all that was sent. Messages that arrive meanwhile are kept. */

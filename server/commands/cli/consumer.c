@@ -152,7 +152,7 @@ static slice with_flags(slice config)
         cli_fail(CLI_USAGE, "--pull and --target exclude each other");
     if (flag_given("deliver"))
         config = with_start(config, flag_text("deliver"));
-    config = backoff_apply(flags_apply(config));
+    config = backoff_apply_flag_to_config(flags_apply(config));
     if (flag_given("sample"))
         config = json_set(config, "sample_freq",
                           flag_number("sample", 0) > 0 ? json_of_text(slice_str(flag_text("sample")))
@@ -249,8 +249,9 @@ static slice put_consumer(slice config, const char *action)
                  "%.*s: its midge. settings, such as ordering by key and dead letters, need a midge server",
                  CLI_S(consumer_label()));
     const slice reply = api_try_put_consumer(operand(0), operand(1), config, action);
-    return backoff_fall_back(&config, reply) ? api_try_put_consumer(operand(0), operand(1), config, action)
-                                             : reply;
+    return backoff_fall_back_to_standard_field(&config, reply)
+               ? api_try_put_consumer(operand(0), operand(1), config, action)
+               : reply;
 }
 
 static void note_mistakes(slice info, slice after)
@@ -272,7 +273,7 @@ static void print_result(slice info, const char *done)
 
 static void run_add(void)
 {
-    slice config = with_flags(config_file_of_consumer(SLICE_LIT("{\"ack_policy\":\"explicit\"}")));
+    slice config = with_flags(config_file_read_consumer_config(SLICE_LIT("{\"ack_policy\":\"explicit\"}")));
     slice in_file =
         json_get_text(config, json_get_text(config, "durable_name").len > 0 ? "durable_name" : "name");
     if (operand(1) == NULL && in_file.len == 0)
@@ -283,7 +284,7 @@ static void run_add(void)
     config =
         json_set(json_set(config, "name", name), "durable_name", flag_on("ephemeral") ? SLICE_EMPTY : name);
     operand_name(0, "stream");
-    print_result(put_consumer(metadata_with_pin(config), "create"), "created");
+    print_result(put_consumer(metadata_apply_pin_flag(config), "create"), "created");
     mistakes_of_ack_wait(consumer_label(), config, config);
     note_mistakes(SLICE_EMPTY, config);
 }
@@ -327,9 +328,9 @@ static void check_removals(slice given, slice after, slice stored)
 
 static void run_edit(void)
 {
-    slice info = consumer_call("INFO", SLICE_EMPTY), before = json_get(info, "config"),
-          given = metadata_keep_settings(before, config_file_of_consumer(before)),
-          after = metadata_with_pin(with_flags(given));
+    slice info = consumer_api_request("INFO", SLICE_EMPTY), before = json_get(info, "config"),
+          given = metadata_keep_omitted_settings(before, config_file_read_consumer_config(before)),
+          after = metadata_apply_pin_flag(with_flags(given));
     if (flag_given("wait") && json_get(after, "backoff").len > strlen("[]") && !flag_given("backoff"))
         cli_fail(CLI_USAGE, "%.*s has a backoff, which replaces --wait: change --backoff",
                  CLI_S(consumer_label()));
@@ -363,7 +364,7 @@ static void run_edit(void)
             asks = risks_have_grown(&confirmed, &risks, consumer_label());
         }
     }
-    slice updated = put_consumer(metadata_name_removals(before, after), "update");
+    slice updated = put_consumer(metadata_blank_removed_settings(before, after), "update");
     print_result(updated, "updated");
     if (stream.len == 0) /* Without the stream's info, only the reply shows an inherited setting. */
         check_removals(given, after, json_get(updated, "config"));
@@ -372,7 +373,7 @@ static void run_edit(void)
 
 static void run_info(void)
 {
-    print_info(consumer_call("INFO", SLICE_EMPTY));
+    print_info(consumer_api_request("INFO", SLICE_EMPTY));
 }
 
 /* Returns the consumer's state for a list. That has the names of its problems, if it has any. */
@@ -473,7 +474,7 @@ static void run_pause(void)
     slice until = duration_read(text, &ns) ? json_of_time(ns) : json_of_text(text);
     if (!duration_read(text, &ns) && strchr(operand(2), 'T') == NULL)
         cli_fail(CLI_USAGE, "UNTIL must be a duration such as 2h or a time such as 2030-01-31T08:00:00Z");
-    slice reply = consumer_call("PAUSE", json_set(SLICE_LIT("{}"), "pause_until", until));
+    slice reply = consumer_api_request("PAUSE", json_set(SLICE_LIT("{}"), "pause_until", until));
     if (!json_get_bool(reply, "paused"))
         cli_fail(CLI_FAILED, "%.*s is not paused, because that time has passed", CLI_S(consumer_label()));
     output_line("Consumer %s > %s is paused until %.*s", operand(0), operand(1),
@@ -482,7 +483,7 @@ static void run_pause(void)
 
 static void run_resume(void)
 {
-    consumer_call("PAUSE", SLICE_EMPTY);
+    consumer_api_request("PAUSE", SLICE_EMPTY);
     output_line("Consumer %s > %s was resumed", operand(0), operand(1));
 }
 
@@ -515,33 +516,34 @@ static int64_t sequence_at_time(void)
 static void run_reset(void)
 {
     /* Check that the consumer exists, because a reset of an unknown consumer gets no reply. */
-    slice info = consumer_call("INFO", SLICE_EMPTY);
+    slice info = consumer_api_request("INFO", SLICE_EMPTY);
     const int64_t seq = flag_given("time") ? sequence_at_time() : flag_number("sequence", 0);
     const struct risks risks = risks_of_reset(info, optional_stream_info(), seq);
     risks_confirm_always(
         &risks, consumer_label(),
         cli_format("reset %.*s, which forgets its acks or skips messages", CLI_S(consumer_label())));
-    slice reply =
-        consumer_call("RESET", json_set(SLICE_LIT("{}"), "seq", seq != 0 ? json_of_int(seq) : SLICE_EMPTY));
+    slice reply = consumer_api_request(
+        "RESET", json_set(SLICE_LIT("{}"), "seq", seq != 0 ? json_of_int(seq) : SLICE_EMPTY));
     output_line("Consumer %s > %s goes on at message %lld", operand(0), operand(1),
                 (long long)json_get_int(reply, "reset_seq"));
 }
 
 static void run_unpin(void)
 {
-    const slice info = consumer_call("INFO", SLICE_EMPTY);
+    const slice info = consumer_api_request("INFO", SLICE_EMPTY);
     struct json_walk groups = json_walk_of(json_get(info, "config.priority_groups"));
     if (!json_next(&groups) || !slice_eq_str(json_get_text(info, "config.priority_policy"), "pinned_client"))
         cli_fail(CLI_FAILED, "%.*s does not have the priority policy pinned_client", CLI_S(consumer_label()));
-    consumer_call("UNPIN", json_set(SLICE_LIT("{}"), "group",
-                                    operand(2) != NULL ? json_of_text(slice_str(operand(2))) : groups.value));
+    consumer_api_request("UNPIN",
+                         json_set(SLICE_LIT("{}"), "group",
+                                  operand(2) != NULL ? json_of_text(slice_str(operand(2))) : groups.value));
     output_line("Consumer %s > %s was unpinned", operand(0), operand(1));
 }
 
 /* Fails unless the server is midge and has the consumer. Returns the consumer's info. */
 static slice need_midge(void)
 {
-    slice info = consumer_call("INFO", SLICE_EMPTY); /* An unknown consumer would have no responder. */
+    slice info = consumer_api_request("INFO", SLICE_EMPTY); /* An unknown consumer would have no responder. */
     if (!slice_eq_str(connection_info()->go, "midge"))
         cli_fail(CLI_FAILED, "%.*s: dead letters need a midge server", CLI_S(consumer_label()));
     return info;
@@ -620,11 +622,11 @@ static void run_release(void)
                              cli_format("acknowledge the messages that %.*s holds", CLI_S(consumer_label())));
         if (question_is_skipped())
             break;
-        risks = risks_of_release(consumer_call("INFO", SLICE_EMPTY), retention);
+        risks = risks_of_release(consumer_api_request("INFO", SLICE_EMPTY), retention);
         asks = risks_have_grown(&confirmed, &risks, consumer_label());
     }
     for (bool more = true; more;) {
-        slice reply = consumer_call("RELEASE", request);
+        slice reply = consumer_api_request("RELEASE", request);
         released = api_sum(released, json_get_int(reply, "released"));
         more = json_get_bool(reply, "more");
     }
@@ -649,7 +651,7 @@ static void run_rm(void)
 {
     slice what = consumer_label(), removed = removed_with_consumer();
     question_confirm("delete %.*s%.*s", CLI_S(what), CLI_S(removed));
-    consumer_call("DELETE", SLICE_EMPTY);
+    consumer_api_request("DELETE", SLICE_EMPTY);
     output_line("Consumer %s > %s was deleted", operand(0), operand(1));
 }
 

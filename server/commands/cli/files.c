@@ -12,7 +12,7 @@ const char *path_in(const char *directory, const char *name)
     return cli_str(cli_format("%s/%s", directory, name));
 }
 
-void path_fail(const char *action, const char *path)
+void path_fail_with_errno(const char *action, const char *path)
 {
     cli_fail(CLI_FAILED, "cannot %s %s: %s", action, path, strerror(errno));
 }

@@ -66,7 +66,7 @@ static const char *check_monitoring(const char *url, bool is_last, enum cli_exit
                               CLI_S(why.len > 0 ? why : SLICE_LIT("the server's log says why"))));
 }
 
-static int64_t problems_deadline(void)
+static int64_t deadline_for_problem_requests(void)
 {
     const int64_t deadline = connection_deadline(), soon = cli_now() + 2 * NS_PER_SECOND;
     return soon < deadline ? soon : deadline;
@@ -77,11 +77,12 @@ static int64_t problems_deadline(void)
 static slice request_problems(void)
 {
     struct nats_message m;
-    const int64_t deadline = problems_deadline();
+    const int64_t deadline = deadline_for_problem_requests();
     if (!connection_is_logged_in())
         return SLICE_EMPTY;
     connection_expect_denial(true);
-    /* A slow scan for problems gets half of the timeout. The reply then has the previous scan's. */
+    /* A slow scan for problems gets half of the timeout. The reply then lists the previous scan's problems.
+     */
     const slice subject = SLICE_LIT(USER_INFO);
     if (connection_request(subject, SLICE_EMPTY, SLICE_LIT(USER_INFO_SCAN), &m,
                            deadline - (deadline - cli_now()) / 2) &&
@@ -112,8 +113,8 @@ static slice print_problems(slice reply, slice where, slice printed)
  * them. The servers are those that reply to the account's STATZ request. */
 static void print_problems_of_peers(slice printed)
 {
-    const struct cluster_replies servers =
-        cluster_try_gather(SLICE_LIT("$SYS.REQ.ACCOUNT.PING.STATZ"), SLICE_LIT("{\"include_unused\":true}"));
+    const struct cluster_replies servers = cluster_try_gather_replies(
+        SLICE_LIT("$SYS.REQ.ACCOUNT.PING.STATZ"), SLICE_LIT("{\"include_unused\":true}"));
     if (servers.count == 0)
         cli_note("warning: the other servers could not be listed, so their problems are not shown");
     for (size_t i = 0; i < servers.count; i++) {
@@ -123,7 +124,8 @@ static void print_problems_of_peers(slice printed)
         if (slice_eq(id, connection_info()->server_id))
             continue;
         if (connection_request(SLICE_LIT(USER_INFO), SLICE_EMPTY,
-                               cli_format(USER_INFO_OF_PEER "%.*s", CLI_S(id)), &m, problems_deadline()) &&
+                               cli_format(USER_INFO_OF_PEER "%.*s", CLI_S(id)), &m,
+                               deadline_for_problem_requests()) &&
             json_get(m.payload, "midge_problems").len > 0)
             printed = print_problems(m.payload, cli_format(" on %.*s", CLI_S(name)), printed);
         else

@@ -13,16 +13,16 @@ static slice header_of(slice headers, const char *name)
     return codec_headers_get(headers, slice_str(name), &value) ? value : SLICE_EMPTY;
 }
 
-static slice get_if_allowed(slice stream, int64_t seq)
+static slice get_message_if_permitted(slice stream, int64_t seq)
 {
     return json_get(api_optional(api_subject(cli_format("STREAM.MSG.GET.%.*s", CLI_S(stream))),
                                  json_set(SLICE_LIT("{}"), "seq", json_of_int(seq))),
                     "message");
 }
 
-struct held_job held_job_of(const char *stream, int64_t seq)
+struct held_job held_job_of_dead_letter(const char *stream, int64_t seq)
 {
-    const slice headers = json_get_bytes(get_if_allowed(slice_str(stream), seq), "hdrs");
+    const slice headers = json_get_bytes(get_message_if_permitted(slice_str(stream), seq), "hdrs");
     const struct held_job none = {.seq = 0},
                           job = {header_of(headers, "Midge-Dead-Letter-Stream"),
                                  header_of(headers, "Midge-Dead-Letter-Consumer"),
@@ -40,7 +40,7 @@ struct held_job held_job_of(const char *stream, int64_t seq)
         return none;
     /* The time is compared too: a dead letter of an earlier stream of that name, or of another account, has
      * the sequence of another message. */
-    const int64_t stored = json_get_time(get_if_allowed(job.stream, job.seq), "time");
+    const int64_t stored = json_get_time(get_message_if_permitted(job.stream, job.seq), "time");
     return stored != 0 && stored == json_get_time(
                                         json_of_text(header_of(headers, "Midge-Dead-Letter-Time-Stamp")), "")
                ? job

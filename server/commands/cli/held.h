@@ -14,7 +14,7 @@ struct held_job {
 
 /* Returns the job that is held for this message. It finds none if the message is no dead letter, or only a
  * sourced, mirrored or republished copy of one, or if the user may not see the job. */
-struct held_job held_job_of(const char *stream, int64_t seq);
+struct held_job held_job_of_dead_letter(const char *stream, int64_t seq);
 void held_job_release(struct held_job);
 
 #endif

@@ -39,7 +39,7 @@ void interrupt_undo(void)
     is_undoing = false;
 }
 
-bool interrupt_is_signal(void)
+bool interrupt_was_caused_by_signal(void)
 {
     return is_signal;
 }

@@ -9,7 +9,7 @@ void interrupt_undo_with(void (*undo)(void));
 /* If a signal has arrived, runs the undo function and ends the process with that signal. */
 void interrupt_check(void);
 /* Returns whether a signal is the reason why the undo function runs. */
-bool interrupt_is_signal(void);
+bool interrupt_was_caused_by_signal(void);
 /* Runs the undo function, if one is set. cli_fail calls this. */
 void interrupt_undo(void);
 /* Flushes stdout between steps that must not be left half done. From now on a closed pipe or terminal does

@@ -81,7 +81,7 @@ static slice subject_of(const char *key, bool pattern)
     return connection_subject(cli_str(cli_format("$KV.%s.%s", bucket_operand(), key)), pattern);
 }
 
-static slice bucket_mirror(void)
+static slice request_bucket_mirror_config(void)
 {
     return json_get(bucket_call(BUCKET_KV, bucket_operand(), "INFO", SLICE_EMPTY), "config.mirror");
 }
@@ -90,7 +90,8 @@ static slice bucket_mirror(void)
  * origin. */
 static slice stored_subject_of(const char *key, bool pattern)
 {
-    slice own = subject_of(key, pattern), mirror = bucket_mirror(), origin = json_get_text(mirror, "name");
+    slice own = subject_of(key, pattern), mirror = request_bucket_mirror_config(),
+          origin = json_get_text(mirror, "name");
     if (!slice_starts(origin, SLICE_LIT("KV_")) || json_get(mirror, "subject_transforms").len > 0)
         return own;
     return cli_format("$KV.%.*s.%s", CLI_S(slice_from(origin, strlen("KV_"))), key);
@@ -135,8 +136,8 @@ static slice with_ttl(slice headers)
 static slice try_put(slice headers, slice value)
 {
     slice subject = subject_of(operand(1), false);
-    const slice origin = json_get_text(bucket_mirror(), "name");
-    /* An origin of the same name has the same subjects, and may take the publish. */
+    const slice origin = json_get_text(request_bucket_mirror_config(), "name");
+    /* A mirror with its origin's name shares the origin's subjects, so the origin may store the publish. */
     if (origin.len > 0 && !slice_eq_str(origin, bucket_stream(BUCKET_KV, operand(0))))
         cli_fail(CLI_FAILED, "bucket %s is a mirror: change the key in its origin", bucket_operand());
     headers = with_ttl(headers);
@@ -402,7 +403,7 @@ static void run_purge(void)
 }
 
 /* Returns the header lines that describe a value, without the server's or those of a single write. */
-static slice own_header_lines(slice headers)
+static slice user_header_lines(slice headers)
 {
     char *kept = cli_alloc(2 * headers.len + 1);
     size_t len = 0;
@@ -424,7 +425,7 @@ static slice own_header_lines(slice headers)
 static void run_revert(void)
 {
     slice earlier = entry_of(operand_number(2, "REVISION")), last = find_entry(0), ttl;
-    slice lines = own_header_lines(json_get_bytes(earlier, "hdrs"));
+    slice lines = user_header_lines(json_get_bytes(earlier, "hdrs"));
     if (codec_headers_get(json_get_bytes(has_value(last) ? last : earlier, "hdrs"), SLICE_LIT("Nats-TTL"),
                           &ttl))
         lines = cli_format("%.*sNats-TTL: %.*s\r\n", CLI_S(lines), CLI_S(ttl));

@@ -12,10 +12,10 @@
 
 /* Returns the key of a setting that `after` adds or changes, or an empty slice. */
 slice metadata_first_new_setting(slice before, slice after);
-slice metadata_with_pin(slice config);
+slice metadata_apply_pin_flag(slice config);
 /* Returns the configuration that a server makes of `before` for an update to `given`, such as a file's. */
-slice metadata_keep_settings(slice before, slice given);
+slice metadata_keep_omitted_settings(slice before, slice given);
 /* Returns the request that changes `before` to exactly `after`: each setting that it removes is empty. */
-slice metadata_name_removals(slice before, slice after);
+slice metadata_blank_removed_settings(slice before, slice after);
 
 #endif

@@ -135,7 +135,7 @@ static slice filters_of(slice record)
 
 /* Sends a request of mqtt/queues/wire.h, and returns the reply, or "{}" if the name is empty or the
  * server has no queues. *address caches the subject prefix of these requests, and is empty at first. */
-static slice request_from_queues(slice *address, slice name, const char *verb)
+static slice request_mqtt_queue_service(slice *address, slice name, const char *verb)
 {
     struct nats_message m;
     if (name.len > 0 && address->len == 0)
@@ -154,7 +154,7 @@ static slice request_from_queues(slice *address, slice name, const char *verb)
 /* Sends a request about the session's queue, and returns the reply, or "{}" if there is no queue. */
 static slice request_from_queue(slice *address, slice record, const char *member, const char *verb)
 {
-    slice reply = request_from_queues(address, json_get_text(record, member), verb);
+    slice reply = request_mqtt_queue_service(address, json_get_text(record, member), verb);
     return api_error(reply) == API_CONSUMER_NOT_FOUND ? SLICE_LIT("{}")
                                                       : api_check(reply, SLICE_LIT("the session's queue"));
 }
@@ -172,13 +172,13 @@ struct queued {
     bool at_most; /* The count may include expired messages. */
 };
 
-static void add_queued_in_consumer(slice *address, slice consumer, struct queued *q)
+static void add_consumer_backlog_to_count(slice *address, slice consumer, struct queued *q)
 {
     slice info = api_try(cli_format("CONSUMER.INFO.$MQTT_msgs.%.*s", CLI_S(consumer)), SLICE_EMPTY);
     if (api_error(info) == API_CONSUMER_NOT_FOUND)
         return;
     int64_t pending = json_get_int(api_check(info, SLICE_LIT("an MQTT session")), "num_pending");
-    slice unexpired = pending > 0 ? request_from_queues(address, consumer, "unexpired") : info;
+    slice unexpired = pending > 0 ? request_mqtt_queue_service(address, consumer, "unexpired") : info;
     if (json_get(unexpired, "num_pending").len > 0)
         pending = json_get_int(unexpired, "num_pending");
     q->at_most |= api_error(unexpired) != 0;
@@ -186,12 +186,12 @@ static void add_queued_in_consumer(slice *address, slice consumer, struct queued
 }
 
 /* Adds the messages in the session's consumers and in those of its groups. */
-static void add_queued_in_consumers(slice *address, const struct stored *session, struct queued *q)
+static void add_session_backlog_to_count(slice *address, const struct stored *session, struct queued *q)
 {
     for (struct json_walk w = json_walk_of(json_get(session->json, "cons")); json_next(&w);)
-        add_queued_in_consumer(address, json_get_text(w.value, "durable_name"), q);
+        add_consumer_backlog_to_count(address, json_get_text(w.value, "durable_name"), q);
     for (struct stored membership = {0}; next_membership(session, &membership);)
-        add_queued_in_consumer(address, consumer_of(&membership), q);
+        add_consumer_backlog_to_count(address, consumer_of(&membership), q);
 }
 
 /* Finds the session record of the client ID with this hash. The record's subject may contain a JetStream
@@ -257,7 +257,7 @@ static void list_session(slice *address, const struct stored *session, const cha
         return;
     slice queue = request_from_queue(address, record, "queue", "info");
     struct queued waits = {json_get_int(queue, "num_pending"), json_get(queue, "at_most").len > 0};
-    add_queued_in_consumers(address, session, &waits);
+    add_session_backlog_to_count(address, session, &waits);
     const int64_t queued = waits.count, dropped = json_get_int(queue, "dropped");
     output_table_add(
         t, (slice[]){id, cli_format("%s%.*s", waits.at_most ? "up to " : "", CLI_S(output_count(queued))),

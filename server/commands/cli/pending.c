@@ -32,7 +32,7 @@ const struct flag dead_letter_flags[] = {
 
 /* Returns the CONNZ entry of a worker, or an empty slice. The results are kept until the process exits. After
  * a denial or a timeout no server is asked again. */
-static slice connection_of(slice worker)
+static slice connz_entry_of_worker(slice worker)
 {
     static struct {
         char worker[384], connection[1024];
@@ -73,14 +73,14 @@ static slice connection_of(slice worker)
 }
 
 /* Returns the entry with what the user may know about its worker's connection. */
-static slice with_connection(slice entry)
+static slice add_worker_connection_details(slice entry)
 {
     const slice worker = json_get(entry, "worker"),
-                connection = worker.len > 0 ? connection_of(worker) : SLICE_EMPTY;
+                connection = worker.len > 0 ? connz_entry_of_worker(worker) : SLICE_EMPTY;
     return connection.len > 0 ? json_set(entry, "worker", json_merge(worker, connection)) : entry;
 }
 
-static slice optional_part(const char *before, slice text)
+static slice prefixed_text_or_empty(const char *before, slice text)
 {
     return text.len > 0 ? cli_format("%s%.*s", before, CLI_S(text)) : SLICE_EMPTY;
 }
@@ -92,15 +92,15 @@ static slice describe_worker(slice entry)
         return SLICE_EMPTY;
     return cli_format("%.*s%sconnection %lld at %.*s%.*s%.*s%.*s", CLI_S(name), name.len > 0 ? ", " : "",
                       (long long)json_get_int(w, "cid"), CLI_S(json_get_text(w, "server")),
-                      CLI_S(optional_part(", user ", json_get_text(w, "authorized_user"))),
-                      CLI_S(optional_part(", from ", json_get_text(w, "ip"))),
-                      CLI_S(optional_part(", closed: ", json_get_text(w, "reason"))));
+                      CLI_S(prefixed_text_or_empty(", user ", json_get_text(w, "authorized_user"))),
+                      CLI_S(prefixed_text_or_empty(", from ", json_get_text(w, "ip"))),
+                      CLI_S(prefixed_text_or_empty(", closed: ", json_get_text(w, "reason"))));
 }
 
 static slice describe_state(slice entry)
 {
     return cli_format("%.*s%.*s", CLI_S(json_get_text(entry, "state")),
-                      CLI_S(optional_part(" by ", json_get_text(entry, "deny_entry"))));
+                      CLI_S(prefixed_text_or_empty(" by ", json_get_text(entry, "deny_entry"))));
 }
 
 /* ---- the list ---- */
@@ -120,8 +120,8 @@ static unsigned request_page(slice stream, slice consumer, slice body, int64_t d
                : m.status;
 }
 
-/* Returns a page for the consumer of the operands, and repeats the request during an election. */
-static slice need_page(slice body)
+/* Returns a page of the consumer's pending messages, and repeats the request during an election. */
+static slice request_pending_page_or_fail(slice body)
 {
     const slice what = consumer_label();
     slice page = SLICE_EMPTY;
@@ -182,14 +182,15 @@ slice pending_describe_oldest(slice stream, slice consumer)
             return SLICE_EMPTY;
         connection_sleep(RETRY_PAUSE);
     }
-    const slice entry = with_connection(w.value);
+    const slice entry = add_worker_connection_details(w.value);
     const int64_t now = json_get_time(page, "ts"), since = json_get_time(entry, "since");
-    return cli_format("message %lld is %.*s old and %.*s%.*s; deliveries: %lld%.*s",
-                      (long long)json_get_int(entry, "stream_seq"),
-                      CLI_S(time_between(json_get_time(entry, "stored"), now)), CLI_S(describe_state(entry)),
-                      CLI_S(optional_part(" for ", since != 0 ? time_between(since, now) : SLICE_EMPTY)),
-                      (long long)json_get_int(entry, "deliveries"),
-                      CLI_S(optional_part("; worker: ", describe_worker(entry))));
+    return cli_format(
+        "message %lld is %.*s old and %.*s%.*s; deliveries: %lld%.*s",
+        (long long)json_get_int(entry, "stream_seq"),
+        CLI_S(time_between(json_get_time(entry, "stored"), now)), CLI_S(describe_state(entry)),
+        CLI_S(prefixed_text_or_empty(" for ", since != 0 ? time_between(since, now) : SLICE_EMPTY)),
+        (long long)json_get_int(entry, "deliveries"),
+        CLI_S(prefixed_text_or_empty("; worker: ", describe_worker(entry))));
 }
 
 static void add_sentence(struct json_list *list, slice text)
@@ -215,8 +216,8 @@ slice pending_describe_blockers(slice info)
         add_sentence(&all, SLICE_LIT("no worker is pulling from it now"));
     if (target.len > 0 && !json_get_bool(info, "push_bound"))
         add_sentence(&all, cli_format("no client subscribes to its deliver subject %.*s%.*s", CLI_S(target),
-                                      CLI_S(optional_part(" in the queue group ",
-                                                          json_get_text(c, "deliver_group")))));
+                                      CLI_S(prefixed_text_or_empty(" in the queue group ",
+                                                                   json_get_text(c, "deliver_group")))));
     if (json_get_time(c, "opt_start_time") > json_get_time(info, "ts"))
         add_sentence(&all, cli_format("its start time %.*s has not come",
                                       CLI_S(output_time(json_get_text(c, "opt_start_time")))));
@@ -233,7 +234,7 @@ slice pending_describe_blockers(slice info)
     return json_list_end(&all);
 }
 
-/* The list needs only the right to pull, so the summary is left out for a user who may not get the info. */
+/* Listing messages needs only the right to pull. A user who may not get the info sees no summary. */
 static void print_summary(void)
 {
     const slice info =
@@ -255,16 +256,16 @@ void run_pending(void)
         cli_fail(CLI_USAGE, "--count and --from must be above 0");
     connection_info();
     for (int64_t deadline = connection_deadline(); next > 0 && left > 0;) {
-        /* The table keeps its texts, while lines of JSON need no memory after their page. */
+        /* With --json each page's memory is freed after printing. The table needs its texts until the end. */
         struct arena *outer = flag_on("json") ? cli_scope_begin() : NULL;
-        const slice page =
-            need_page(flags_apply(cli_format("{\"start_seq\":%lld,\"limit\":%lld}", (long long)next,
-                                             (long long)(left < PAGE_MAX ? left : PAGE_MAX))));
+        const slice page = request_pending_page_or_fail(
+            flags_apply(cli_format("{\"start_seq\":%lld,\"limit\":%lld}", (long long)next,
+                                   (long long)(left < PAGE_MAX ? left : PAGE_MAX))));
         for (struct json_walk w = json_walk_of(json_get(page, "messages")); json_next(&w); left--) {
             if (flag_on("json"))
-                message_print_json(json_format(with_connection(w.value), 0));
+                message_print_json(json_format(add_worker_connection_details(w.value), 0));
             else
-                add_row(&t, with_connection(w.value), json_get_time(page, "ts"));
+                add_row(&t, add_worker_connection_details(w.value), json_get_time(page, "ts"));
         }
         if (json_get_int(page, "next_seq") != next)
             deadline = connection_deadline();
@@ -290,11 +291,11 @@ void run_pending(void)
 static void end_message(slice payload, const char *action)
 {
     const long long seq = operand_number(2, "SEQUENCE");
-    const slice page = need_page(cli_format("{\"start_seq\":%lld,\"limit\":1}", seq));
+    const slice page = request_pending_page_or_fail(cli_format("{\"start_seq\":%lld,\"limit\":1}", seq));
     const slice in_domain = json_get_text(page, "domain_ack_prefix");
     const bool is_in_domain = slice_starts(slice_str(settings_get()->api_prefix), SLICE_LIT("$JS.")) &&
                               strcmp(settings_get()->api_prefix, "$JS.API") != 0;
-    /* A consumer of the same name in another domain would also take an ack on the short subject. */
+    /* On the ack subject without a domain, a consumer of the same name elsewhere would get the ack too. */
     const slice prefix = is_in_domain && in_domain.len > 0 ? in_domain : json_get_text(page, "ack_prefix");
     struct nats_message m;
     question_confirm("%s message %lld of %.*s", action, seq, CLI_S(consumer_label()));

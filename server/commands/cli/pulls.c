@@ -27,7 +27,7 @@ slice consumer_label(void)
     return cli_format("consumer %s > %s", operand_name(0, "stream"), operand_name(1, "consumer"));
 }
 
-slice consumer_call(const char *verb, slice body)
+slice consumer_api_request(const char *verb, slice body)
 {
     slice what = consumer_label();
     return api_call(what, cli_format("CONSUMER.%s.%s.%s", verb, operand(0), operand(1)), body);
@@ -35,7 +35,7 @@ slice consumer_call(const char *verb, slice body)
 
 struct puller puller_open(void)
 {
-    struct puller p = {.config = json_get(consumer_call("INFO", SLICE_EMPTY), "config")};
+    struct puller p = {.config = json_get(consumer_api_request("INFO", SLICE_EMPTY), "config")};
     struct json_walk groups = json_walk_of(json_get(p.config, "priority_groups"));
     const int64_t timeout = settings_get()->timeout, most = json_get_int(p.config, "max_expires");
     p.request = flags_apply(
@@ -46,21 +46,21 @@ struct puller puller_open(void)
      * be recognized. */
     open_puller.sid = connection_subscribe(p.inbox, NULL);
     open_puller.may_be_pinned = slice_eq_str(json_get_text(p.config, "priority_policy"), "pinned_client");
-    puller_undo_with(NULL);
+    puller_set_undo_hook(NULL);
     return p;
 }
 
-static void undo_all(void)
+static void run_undo_hook_and_close_puller(void)
 {
     if (open_puller.undo != NULL)
         open_puller.undo();
     puller_close();
 }
 
-void puller_undo_with(void (*undo)(void))
+void puller_set_undo_hook(void (*undo)(void))
 {
     open_puller.undo = undo;
-    interrupt_undo_with(undo != NULL || open_puller.may_be_pinned ? undo_all : NULL);
+    interrupt_undo_with(undo != NULL || open_puller.may_be_pinned ? run_undo_hook_and_close_puller : NULL);
     interrupt_check();
 }
 
@@ -110,7 +110,7 @@ bool puller_next(struct puller *p, struct nats_message *m)
     return false;
 }
 
-static slice optional_call(const char *verb, slice body)
+static slice request_consumer_api_if_permitted(const char *verb, slice body)
 {
     return api_optional(api_subject(cli_format("CONSUMER.%s.%s.%s", verb, operand(0), operand(1))), body);
 }
@@ -120,12 +120,12 @@ void puller_close(void)
     if (open_puller.pin[0] == '\0')
         return;
     connection_unsubscribe(open_puller.sid); /* A pull that still waits would be pinned again. */
-    const slice info = optional_call("INFO", SLICE_EMPTY);
+    const slice info = request_consumer_api_if_permitted("INFO", SLICE_EMPTY);
     for (struct json_walk w = json_walk_of(json_get(info, "priority_groups")); json_next(&w);) {
         if (!slice_eq_str(json_get_text(w.value, "pinned_client_id"), open_puller.pin))
             continue;
-        const slice reply =
-            optional_call("UNPIN", json_set(SLICE_LIT("{}"), "group", json_get(w.value, "group")));
+        const slice reply = request_consumer_api_if_permitted(
+            "UNPIN", json_set(SLICE_LIT("{}"), "group", json_get(w.value, "group")));
         if (reply.len == 0 || api_error(reply) != 0)
             cli_note("warning: %.*s could not be unpinned, so other clients wait for its priority_timeout",
                      CLI_S(consumer_label()));

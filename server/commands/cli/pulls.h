@@ -18,7 +18,7 @@ struct puller {
 /* Returns "consumer STREAM > CONSUMER", for errors. */
 slice consumer_label(void);
 /* Sends a request about the consumer of the first two operands, and fails on an error. */
-slice consumer_call(const char *verb, slice body);
+slice consumer_api_request(const char *verb, slice body);
 
 struct puller puller_open(void);
 /* Pulls one message, and repeats the pull during an election. Returns false if none came within `wait`. */
@@ -27,7 +27,7 @@ bool puller_next(struct puller *, struct nats_message *);
  * timeout. */
 void puller_close(void);
 /* Works like interrupt_undo_with, but the puller's own cleanup still runs too. */
-void puller_undo_with(void (*undo)(void));
+void puller_set_undo_hook(void (*undo)(void));
 /* Waits, unless a signal ends the process. */
 void puller_sleep(int64_t ns);
 /* Sends an ack of any kind. Returns whether the server has confirmed it. */

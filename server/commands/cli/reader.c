@@ -165,7 +165,7 @@ void reader_run_in_order(const struct reader_options *given)
 void reader_run(const struct reader_options *o)
 {
     if (!o->follows && o->start_seq == 0 && strcmp(o->policy, "last_per_subject") == 0)
-        reader_run_lasts(o);
+        reader_read_last_per_subject(o);
     else
         reader_run_in_order(o);
 }

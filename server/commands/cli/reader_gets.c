@@ -30,7 +30,7 @@ static bool consumers_cover_all_messages(const struct reader_options *o, slice i
 {
     const int64_t messages = json_get_int(info, "state.messages");
     return messages <= 0 ||
-           min_awaited_messages(
+           min_messages_needed_by_consumers(
                json_get(optional_stream_request(o, "CONSUMER.LIST", SLICE_EMPTY), "consumers"),
                SLICE_LIT("[\">\"]")) >= messages;
 }

@@ -36,7 +36,8 @@ static bool take_message(struct lasts *l, const struct nats_message *m, const st
     return l->o->each(l->o->ctx, m, place);
 }
 
-static bool take_unless_later(void *ctx, const struct nats_message *m, const struct codec_ack_reply *place)
+static bool take_message_unless_past_end(void *ctx, const struct nats_message *m,
+                                         const struct codec_ack_reply *place)
 {
     struct lasts *l = ctx;
     if (place->stream_seq <= l->end)
@@ -72,7 +73,7 @@ static slice list_subjects(const struct reader_options *o)
 
 /* Passes on the last message of each subject that was not seen. Returns false if the user may not get
  * messages. */
-static bool get_unseen_subjects(struct lasts *l, slice subjects)
+static bool get_last_messages_of_unseen_subjects(struct lasts *l, slice subjects)
 {
     bool goes_on = true, may_get = true;
     for (struct json_walk w = json_walk_of(subjects); goes_on && may_get && json_next(&w);) {
@@ -91,21 +92,21 @@ static bool get_unseen_subjects(struct lasts *l, slice subjects)
     return may_get;
 }
 
-void reader_run_lasts(const struct reader_options *o)
+void reader_read_last_per_subject(const struct reader_options *o)
 {
-    static struct lasts l; /* Static, so that it stays reachable when a failure exits. */
+    static struct lasts l; /* Static, so that a leak checker can reach it when a failure exits. */
     const slice state = json_get(request_if_allowed(o, "INFO", SLICE_EMPTY), "state");
     const int64_t count = json_get_int(state, "num_subjects");
     const slice subjects = count > 0 && count <= LISTED_FIRST_MAX ? list_subjects(o) : SLICE_EMPTY;
     l = (struct lasts){.o = o, .end = state.len > 0 ? (uint64_t)json_get_int(state, "last_seq") : UINT64_MAX};
     env_random(cli_env(), &l.seen.seed, sizeof l.seen.seed);
     struct reader_options pass = *o;
-    pass.each = take_unless_later;
+    pass.each = take_message_unless_past_end;
     pass.ctx = &l;
     reader_run_in_order(&pass);
     if (l.later > 0 && (int64_t)l.seen.count < count &&
-        !get_unseen_subjects(&l, subjects.len > 0 ? subjects : list_subjects(o))) {
-        /* A user without gets can learn of replaced messages only by reading the later ones. */
+        !get_last_messages_of_unseen_subjects(&l, subjects.len > 0 ? subjects : list_subjects(o))) {
+        /* A user who may not get messages finds the replaced ones only by reading on to the stream's end. */
         pass = *o;
         pass.start_seq = l.later;
         pass.policy = "all";

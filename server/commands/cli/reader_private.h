@@ -9,11 +9,12 @@
  * updates. */
 bool reader_run_by_gets(struct reader_options *);
 
-/* Reads by gets or through a consumer. It does what reader_run does, except for the work of reader_run_lasts.
+/* Reads by gets or through a consumer. It does what reader_run does, except for the work of
+ * reader_read_last_per_subject.
  */
 void reader_run_in_order(const struct reader_options *);
 /* Reads the last message of each subject, for a reader that does not follow. */
-void reader_run_lasts(const struct reader_options *);
+void reader_read_last_per_subject(const struct reader_options *);
 /* Returns the message of a reply to a message get, and sets its place. */
 struct nats_message reader_message_of(const struct reader_options *, slice stored,
                                       struct codec_ack_reply *place);

@@ -222,9 +222,9 @@ static bool variable_overrides_server_or_user(slice context, const char *key)
            context_has_any(context, SLICE_LIT("user token token_file creds nkey user_jwt user_seed"));
 }
 
-/* Warns of the variables that take the command to another server or account than the context has, and notes
- * in the settings whether --context names that context. A password that the context lacks only completes its
- * login, and so does any server or login that a selected context lacks. */
+/* Warns of environment variables that direct the command to another server or account than the context's, and
+ * records in `s` whether --context named that context. A variable that only supplies what the context lacks
+ * is no override if it is a password, or if the context is just the selected one. */
 static void note_overrides(struct settings *s, slice context)
 {
     const struct url_login in_url = url_login_first(json_get_text(context, "url"));

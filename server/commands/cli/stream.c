@@ -147,7 +147,7 @@ static slice with_tier(slice config)
 
 static slice with_flags(slice config)
 {
-    config = flags_apply(copies_with_flags(config, ""));
+    config = flags_apply(copies_apply_mirror_and_source_flags(config, ""));
     /* The server would put the stream's name in place of an empty list. */
     if (flag_given("subjects") && json_get_list(config, "subjects").len == 0 &&
         json_get(config, "sources").len + json_get(config, "mirror").len == 0)
@@ -260,7 +260,7 @@ static slice with_name(slice config, const char *name)
 
 static void run_add(void)
 {
-    slice config = with_flags(config_file_of_stream(SLICE_LIT("{}")));
+    slice config = with_flags(config_file_read_stream_config(SLICE_LIT("{}")));
     const char *name =
         operand(0) != NULL ? operand_name(0, "stream") : cli_str(json_get_text(config, "name"));
     if (name[0] == '\0')
@@ -294,8 +294,8 @@ static void warn_of_inherited_denials(const char *name, slice config)
 static void run_copy(void)
 {
     const char *from = operand_name(0, "stream"), *name = operand_name(1, "stream");
-    slice original = stream_before_seal(json_get(info_of(from), "config"));
-    slice config = with_flags(config_file_of_stream(inherited_config(original)));
+    slice original = stream_config_before_seal(json_get(info_of(from), "config"));
+    slice config = with_flags(config_file_read_stream_config(inherited_config(original)));
     bool copies = json_item_count(json_get(config, "sources")) > 0 || json_get(config, "mirror").len > 0;
     if (json_item_count(json_get(config, "subjects")) > 0 &&
         slice_eq(json_get(config, "subjects"), json_get(original, "subjects")))
@@ -404,7 +404,7 @@ static int64_t view_batches(struct gets *g, int64_t shown, int64_t count)
 }
 
 /* Returns the message that the request selects, or an empty slice if there is none. */
-static slice get_if_any(const char *name, slice request)
+static slice get_stream_message_or_empty(const char *name, slice request)
 {
     const slice reply = api_try(cli_format("STREAM.MSG.GET.%s", name), request);
     return api_error(reply) == API_NO_MESSAGE ? SLICE_EMPTY
@@ -426,10 +426,10 @@ static void run_view(void)
     const int64_t last = gets_last_sequence(name, filter, stream_label(name));
     for (bool more = last > 0; more && seq <= last;) {
         struct arena *outer = cli_scope_begin();
-        const slice message =
-            get_if_any(name, shown == 0 && flag_given("since")
-                                 ? json_set(request, "start_time", json_of_time(-flag_number("since", 0)))
-                                 : json_set(request, "seq", json_of_int(seq > 0 ? seq : 1)));
+        const slice message = get_stream_message_or_empty(
+            name, shown == 0 && flag_given("since")
+                      ? json_set(request, "start_time", json_of_time(-flag_number("since", 0)))
+                      : json_set(request, "seq", json_of_int(seq > 0 ? seq : 1)));
         more = message.len > 0 && json_get_int(message, "seq") <= last;
         if (more) {
             seq = api_sum(json_get_int(message, "seq"), 1);
@@ -472,7 +472,7 @@ static void run_rmm(void)
     enum { API_SEQUENCE_NOT_FOUND = 10043 };
     const char *name = operand_name(0, "stream");
     long long seq = operand_number(1, "SEQUENCE");
-    const struct held_job job = held_job_of(name, seq);
+    const struct held_job job = held_job_of_dead_letter(name, seq);
     question_confirm("delete message %lld of stream %s%s", seq, name,
                      job.seq > 0 ? ", and release the job of this dead letter if it is held" : "");
     slice reply = api_try(cli_format("STREAM.MSG.DELETE.%s", name), cli_format("{\"seq\":%lld}", seq));
@@ -490,8 +490,8 @@ static void run_edit(void)
 {
     const char *name = operand_name(0, "stream");
     slice info = info_of(name),
-          given = metadata_keep_settings(json_get(info, "config"),
-                                         config_file_of_stream(json_get(info, "config"))),
+          given = metadata_keep_omitted_settings(json_get(info, "config"),
+                                                 config_file_read_stream_config(json_get(info, "config"))),
           updated = stream_send_update(stream_label(name), info, with_name(with_flags(given), name));
     print_result(updated.len == 0 && flag_on("json") && !flag_on("dry-run") ? info : updated, "updated");
 }

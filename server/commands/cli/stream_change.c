@@ -47,8 +47,8 @@ slice stream_config_for_creation(slice config)
     return json_get(config, "mirror").len > 0 ? config : json_set(config, "mirror_direct", SLICE_EMPTY);
 }
 
-/* A seal sets discard new, which counters and schedules otherwise exclude. */
-slice stream_before_seal(slice config)
+/* Sealing sets discard new, which an unsealed stream with counters or schedules cannot have. */
+slice stream_config_before_seal(slice config)
 {
     if (json_get_bool(config, "sealed") &&
         (json_get_bool(config, "allow_msg_counter") || json_get_bool(config, "allow_msg_schedules")))
@@ -58,8 +58,8 @@ slice stream_before_seal(slice config)
 
 slice stream_create(slice title, slice config)
 {
-    config =
-        metadata_with_pin(flag_given("allow-mirror-direct") ? config : stream_config_for_creation(config));
+    config = metadata_apply_pin_flag(flag_given("allow-mirror-direct") ? config
+                                                                       : stream_config_for_creation(config));
     check_settings(title, SLICE_EMPTY, config);
     stream_confirm_creation("create", title, config, SLICE_EMPTY);
     slice info = api_try(cli_format("STREAM.CREATE.%.*s", CLI_S(json_get_text(config, "name"))), config);
@@ -71,7 +71,7 @@ slice stream_send_update(slice title, slice info, slice after)
 {
     slice before = json_get(info, "config");
     const char *name = cli_str(json_get_text(before, "name"));
-    after = metadata_with_pin(copies_with_promoted_subjects(before, after));
+    after = metadata_apply_pin_flag(copies_add_subjects_on_promotion(before, after));
     /* Keep the present mirror_direct, which follows the origin's setting. */
     if (json_get(after, "mirror").len > 0 && json_get(after, "mirror_direct").len == 0)
         after = json_set(after, "mirror_direct", json_get(before, "mirror_direct"));
@@ -82,7 +82,7 @@ slice stream_send_update(slice title, slice info, slice after)
     if (flag_on("dry-run"))
         config_check_update(&streams, &changes, title);
     mistakes_of_stream(title, changes.before, changes.after);
-    mistakes_of_lost_letters(title, changes.before, changes.after, NULL);
+    mistakes_warn_of_unstored_dead_letters(title, changes.before, changes.after, NULL);
     if (flag_on("dry-run") || !question_is_skipped()) {
         struct risks risks = risks_of_stream(&changes, info);
         if (flag_on("dry-run")) {
@@ -96,9 +96,9 @@ slice stream_send_update(slice title, slice info, slice after)
         }
     }
     const slice updated =
-        api_call(title, cli_format("STREAM.UPDATE.%s", name), metadata_name_removals(before, after));
-    if (copies_promotion_needs_adopt(before, after))
-        (void)adopt_entries(name);
+        api_call(title, cli_format("STREAM.UPDATE.%s", name), metadata_blank_removed_settings(before, after));
+    if (copies_promotion_needs_republish(before, after))
+        (void)adopt_promoted_mirror_entries(name);
     return updated;
 }
 

@@ -18,7 +18,7 @@ slice stream_ignored_setting(slice before, slice after);
  * have. */
 slice stream_config_for_creation(slice config);
 /* Returns the configuration that a sealed stream can have had before its seal. */
-slice stream_before_seal(slice config);
+slice stream_config_before_seal(slice config);
 /* Creates the stream, and returns its info. */
 slice stream_create(slice title, slice config);
 /* Shows the changes from the configuration in `info` to `after`, and makes them. Returns the new info, or an

@@ -5,7 +5,7 @@
 #include "server/commands/cli/json.h"
 #include "server/commands/cli/output.h"
 
-const char *tier_state_of(const struct listed_stream *s, const struct listed_checkpoint *k)
+const char *tier_checkpoint_state_name(const struct listed_stream *s, const struct listed_checkpoint *k)
 {
     const struct listed_checkpoint *head = s->heads;
     while (head != NULL && !tier_object_eq(head->object, k->object))
@@ -50,7 +50,7 @@ static slice describe(const struct listed_stream *s, const struct listed_checkpo
         codec_json_put_uint(&w, "last_seq", c->manifest.uploaded);
         codec_json_put_string(&w, "checkpoint", time_text(c->time, time));
         codec_json_put_string(&w, "checkpoint_name", slice_str(k->name));
-        codec_json_put_string(&w, "state", slice_str(tier_state_of(s, k)));
+        codec_json_put_string(&w, "state", slice_str(tier_checkpoint_state_name(s, k)));
     }
     codec_json_object_end(&w);
     return codec_out_slice(&out);
@@ -116,7 +116,7 @@ void tier_print_checkpoint(const struct listed_stream *s, const struct listed_ch
                     m->recoveries == 0 ? "the original stream"
                     : m->borrowed > 0  ? "a recovery or rehearsal"
                                        : "a take-over",
-                    tier_state_of(s, k));
+                    tier_checkpoint_state_name(s, k));
 }
 
 void tier_print_histories(const struct listed_stream *s)

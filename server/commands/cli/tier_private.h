@@ -24,7 +24,7 @@ extern const char *tier_implied_id;
 
 /* ---- tier_ls.c ---- */
 
-const char *tier_state_of(const struct listed_stream *s, const struct listed_checkpoint *k);
+const char *tier_checkpoint_state_name(const struct listed_stream *s, const struct listed_checkpoint *k);
 const char *tier_why_no_checkpoint(const struct listed_stream *s);
 void tier_run_ls(void);
 void tier_print_checkpoint(const struct listed_stream *s, const struct listed_checkpoint *k);
@@ -41,7 +41,7 @@ void tier_run_init(void);
 /* ---- tier_running.c ---- */
 
 slice tier_stream_info(const char *name);
-slice tier_config_without_commands(slice config);
+slice tier_config_without_command_metadata(slice config);
 /* Removes the recovery's metadata keys from the stream. They are pinned, so that no application's update ends
  * the recovery, and only an update that unpins removes them. `former` is the configuration with the pin and
  * the seal that the stream should have afterwards. */
@@ -52,7 +52,7 @@ void tier_send_command(const char *name, const char *path, int64_t number,
                        bool (*is_done)(const char *name, int64_t), int64_t timeout);
 void tier_run_take_over(void);
 void tier_run_reclaim(void);
-bool tier_has_skipped(const char *name, int64_t seq);
+bool tier_is_skipped_message_gone(const char *name, int64_t seq);
 void tier_run_skip(void);
 
 /* ---- tier_recover.c ---- */

@@ -60,9 +60,9 @@ static const struct listed_stream *origin_of_restored(const struct tier_listing 
     return count == 1 ? origin : NULL;
 }
 
-/* Returns whether a deleted stream recovered from this one has messages of its own, and the current history
- * has not gone on since. The bucket does not say whether that was a test or its successor. */
-static bool has_deleted_successor(const struct listed_stream *s)
+/* Returns whether a stream was recovered from this one, got new messages and was deleted, while this one got
+ * none since. The bucket does not say whether that stream was a test or the real successor. */
+static bool has_deleted_recovered_copy(const struct listed_stream *s)
 {
     for (const struct listed_checkpoint *k = s->heads; k != NULL; k = k->next) {
         const struct manifest *m = &k->c.manifest;
@@ -101,7 +101,7 @@ static struct choice choose_current(const struct tier_listing *l, const char *na
                  l->count, name);
     if (s->heads == NULL)
         cli_fail(CLI_FAILED, "stream %s: %s", name, tier_why_no_checkpoint(s));
-    if (s->current == NULL || has_deleted_successor(s)) {
+    if (s->current == NULL || has_deleted_recovered_copy(s)) {
         tier_print_histories(s);
         cli_fail(CLI_USAGE, "stream %s has more than one history: choose with --checkpoint", name);
     }
@@ -174,7 +174,8 @@ static void create(struct choice c, const char *name)
     const struct listed_checkpoint *k = c.checkpoint;
     slice origin =
         cli_format("%s/%s/%016llx", location_of(c), k->name, (unsigned long long)k->c.manifest.uploaded);
-    slice config = tier_config_without_commands(json_set(flags_apply(k->c.config), "sealed", SLICE_EMPTY));
+    slice config =
+        tier_config_without_command_metadata(json_set(flags_apply(k->c.config), "sealed", SLICE_EMPTY));
     config = json_set(config, PIN_PATH, SLICE_LIT("\"true\""));
     config = flag_on("anywhere") ? json_set(config, "placement", SLICE_EMPTY) : config;
     config = flag_on("read-only") ? json_set(config, READ_ONLY_PATH, SLICE_LIT("\"true\"")) : config;
@@ -248,7 +249,7 @@ static void require_same_user(const struct tier_listing *l, struct choice c)
 }
 
 /* Returns whether the error says that no stream of that name runs or waits for its servers. */
-static bool is_missing_or_damaged(slice info)
+static bool is_stream_missing_or_damaged(slice info)
 {
     return api_error(info) == API_STREAM_NOT_FOUND ||
            slice_starts(json_get_text(info, "error.description"),
@@ -264,7 +265,7 @@ static slice info_of_replaced(const char *name)
     int64_t error = api_error(info);
     if (error != OFFLINE && error != OFFLINE_WITH_REASON && error != API_STREAM_NOT_FOUND)
         api_check(info, cli_format("stream %s", name));
-    if (error != 0 && !is_missing_or_damaged(info) && replaced_are_kept())
+    if (error != 0 && !is_stream_missing_or_damaged(info) && replaced_are_kept())
         cli_fail(CLI_FAILED,
                  "the existing stream %s is offline, and may not be the one of this checkpoint: start its "
                  "servers, or give it up with --no-keep --force",
@@ -330,7 +331,7 @@ static void remove_existing(struct choice c, const char *name, slice *consumers)
         cli_fail(CLI_FAILED, "%s", e.text);
     /* Check again, because the checkpoint may have been deleted before the marker was written. */
     (void)choose_checkpoint(name);
-    if (is_missing_or_damaged(info) && replaced_are_kept() && is_damaged(name)) {
+    if (is_stream_missing_or_damaged(info) && replaced_are_kept() && is_damaged(name)) {
         replaced_set_aside(name);
         output_line("The server has set the files of the damaged stream %s aside", name);
         return;
@@ -377,7 +378,8 @@ void tier_run_recover(void)
     const struct manifest *m = &c.checkpoint->c.manifest;
     for (size_t i = 0; i < m->count; i++) {
         if (tier_segment_is_missing(c.stream, m->segments[i]))
-            tier_send_command(name, SKIP_PATH, (int64_t)m->segments[i]->oldest, tier_has_skipped, WAIT);
+            tier_send_command(name, SKIP_PATH, (int64_t)m->segments[i]->oldest, tier_is_skipped_message_gone,
+                              WAIT);
     }
     size_t consumer_count = consumers_create(name, consumers, (int64_t)m->uploaded);
     slice info = tier_stream_info(name);

@@ -34,7 +34,7 @@ static void update(const char *name, slice config)
     api_call(cli_format("stream %s", name), cli_format("STREAM.UPDATE.%s", name), config);
 }
 
-slice tier_config_without_commands(slice config)
+slice tier_config_without_command_metadata(slice config)
 {
     static const char *const paths[] = {RECOVER_PATH, READ_ONLY_PATH, TAKE_OVER_PATH, RECLAIM_PATH,
                                         SKIP_PATH};
@@ -50,7 +50,7 @@ static slice metadata_of(slice config, const char *key)
 
 void tier_end_recovery(const char *name, slice former)
 {
-    slice config = tier_config_without_commands(json_get(tier_stream_info(name), "config"));
+    slice config = tier_config_without_command_metadata(json_get(tier_stream_info(name), "config"));
     update(name, json_set(config, PIN_PATH, SLICE_LIT("\"false\"")));
     update(name, json_set(json_set(config, PIN_PATH, metadata_of(former, JS_PIN_KEY)), "sealed",
                           json_get(former, "sealed")));
@@ -127,7 +127,7 @@ void tier_run_reclaim(void)
     output_line("Stream %s has no objects that wait for their deletion", name);
 }
 
-bool tier_has_skipped(const char *name, int64_t seq)
+bool tier_is_skipped_message_gone(const char *name, int64_t seq)
 {
     enum { NO_MESSAGE = 10037 };
     return api_error(api_try_through_outage(cli_format("STREAM.MSG.GET.%s", name),
@@ -142,6 +142,6 @@ void tier_run_skip(void)
     bool uploads =
         slice_starts(json_get_text(running_tier(name), "problem"), SLICE_LIT("waits for the lost object"));
     question_confirm("give up the lost messages of the segment with sequence %lld", (long long)seq);
-    tier_send_command(name, SKIP_PATH, seq, tier_has_skipped, uploads ? WAIT : WAIT_FAILING);
+    tier_send_command(name, SKIP_PATH, seq, tier_is_skipped_message_gone, uploads ? WAIT : WAIT_FAILING);
     output_line("Readers of stream %s now pass sequence %lld", name, (long long)seq);
 }

@@ -140,7 +140,8 @@ static size_t prune(const struct tier_listing *l, const struct listed_stream *s,
         return 0;
     if (all && !deletes && s->current != NULL && s->current->problem == NULL) {
         output_line("%s is a whole stream with %llu messages (%s)", s->prefix,
-                    (unsigned long long)s->current->c.manifest.msgs, tier_state_of(s, s->current));
+                    (unsigned long long)s->current->c.manifest.msgs,
+                    tier_checkpoint_state_name(s, s->current));
         output_flush();
     }
     for (size_t n = 0; n < 2 * s->count; n++) {

@@ -67,7 +67,7 @@ static bool is_type(slice event, const char *type)
     return slice_eq_str(json_get_text(event, "type"), type);
 }
 
-static void read_event(struct trace *t, slice e, bool is_first_server)
+static void add_trace_event_to_summary(struct trace *t, slice e, bool is_first_server)
 {
     const bool has_error = json_get(e, "error").len > 0;
     if (is_type(e, "in") && is_first_server) {
@@ -78,8 +78,9 @@ static void read_event(struct trace *t, slice e, bool is_first_server)
         t->mapped = json_get_text(e, "to");
         t->is_dropped = t->mapped.len == 0;
     } else if (is_type(e, "si") || is_type(e, "se")) {
-        /* A traced account's receivers have their own events. Otherwise a stream export shows that a
-         * subscriber matches there, while a service import appears even without a responder. */
+        /* If the trace follows the import, its receivers have their own events. Otherwise a stream export
+         * event proves a matching subscriber, while a service import event appears even without a responder.
+         */
         const bool is_hidden = !json_get_bool(e, "midge_followed");
         t->has_import = true;
         t->has_hidden_account |= is_hidden;
@@ -110,11 +111,11 @@ static void add_server(struct trace *t, slice json)
     const bool is_first = json_get_int(events.value, "kind") == KIND_CLIENT;
     json_list_add(&t->servers, json);
     do
-        read_event(t, events.value, is_first);
+        add_trace_event_to_summary(t, events.value, is_first);
     while (json_next(&events));
 }
 
-static slice headers_for(slice inbox, bool delivers)
+static slice make_trace_headers(slice inbox, bool delivers)
 {
     struct codec_out out = cli_buffer();
     const slice given = given_headers();
@@ -139,7 +140,7 @@ static bool send_traced(struct trace *t, bool delivers)
                         .servers = json_list_new(),
                         .expected = 1,
                         .stored = json_list_new()};
-    const slice headers = headers_for(inbox, delivers);
+    const slice headers = make_trace_headers(inbox, delivers);
     const size_t most = (size_t)connection_max_payload();
     if (headers.len > most)
         cli_fail(CLI_FAILED, "max_payload (%zu bytes) leaves no room for the headers of a trace", most);
@@ -182,9 +183,9 @@ static slice find_entry(slice list, slice subject)
     return SLICE_EMPTY;
 }
 
-/* Finds the rule in the user's own permissions, for a server that does not name it. Returns whether it
- * refuses. */
-static bool look_up_rule(struct trace *t, slice publish)
+/* Finds the rule in the user's permissions if the server names none. Returns whether it denies the publish.
+ */
+static bool find_refusing_permission_rule(struct trace *t, slice publish)
 {
     const slice denied = find_entry(json_get(publish, "deny"), t->mapped),
                 allowed = find_entry(json_get(publish, "allow"), t->mapped);
@@ -211,7 +212,7 @@ static slice stored_subject(const struct trace *t, slice name)
                                                                                               : t->mapped;
 }
 
-/* The API also knows a stream that is offline. The events may name a stream of another account. */
+/* Asks the API for the streams too, because the trace omits offline ones and may name another account's. */
 static slice describe_streams(const struct trace *t)
 {
     const slice reply = api_optional(api_subject(SLICE_LIT("STREAM.NAMES")),
@@ -238,7 +239,7 @@ static bool may_exceed_only_by_trace_headers(slice e)
            slice_eq_str(json_get_text(e, "error"), "maximum payload exceeded");
 }
 
-/* An anonymous event names no stream, but only one stream of an account can take a subject. */
+/* An anonymous trace's event names no stream, but only one stream of an account can capture a subject. */
 static slice find_stream(const struct trace *t, slice streams, slice name)
 {
     for (struct json_walk w = json_walk_of(streams); json_next(&w);) {
@@ -248,8 +249,8 @@ static slice find_stream(const struct trace *t, slice streams, slice name)
     return SLICE_EMPTY;
 }
 
-/* Counts the streams that take the message or may, and finds a refusal. An anonymous trace does not ask a
- * stream, and a Go server does not check its room. So only the stream's info can settle those. */
+/* Counts the streams that accept the message or may, and finds a refusal. The stream's info decides where the
+ * trace cannot: an anonymous trace skips the stream's checks, and a Go server skips its limits. */
 static void count_accepting_streams(struct trace *t, slice streams, bool was_delivered)
 {
     for (struct json_walk w = json_walk_of(json_list_end(&t->stored)); json_next(&w);) {
@@ -452,7 +453,7 @@ static slice trace_notes(const struct trace *t, slice publish, bool was_delivere
     return json_list_end(&all);
 }
 
-static bool passes_first_server(const struct trace *t)
+static bool is_accepted_by_first_server(const struct trace *t)
 {
     return t->has_inbox && t->refusal.len == 0 && !t->is_dropped;
 }
@@ -460,13 +461,14 @@ static bool passes_first_server(const struct trace *t)
 static slice make_report(const struct trace *t, slice user, slice streams, bool was_delivered)
 {
     static const char *const outcomes[] = {"taken", "refused", "not_taken", "unknown"};
-    /* A subscriber of a wide wildcard may take a mistyped subject too, so close ones are shown then as well.
+    /* A mistyped subject may still match a wildcard, so similar subjects are shown even if it was received.
      */
     const size_t typos =
         outcome_of(t) == NOT_TAKEN && !t->has_import ? TYPOS_CLOSE + t->mapped.len / 2 : TYPOS_CLOSE;
-    const slice nearest = passes_first_server(t) && !t->is_for_server && !has_matching_consumer(streams)
-                              ? trace_find_nearest(t->mapped, streams, typos)
-                              : SLICE_LIT("[]");
+    const slice nearest =
+        is_accepted_by_first_server(t) && !t->is_for_server && !has_matching_consumer(streams)
+            ? trace_find_similar_subjects(t->mapped, streams, typos)
+            : SLICE_LIT("[]");
     slice r = json_set(json_set(SLICE_LIT("{}"), "subject", json_of_text(t->subject)), "user",
                        json_get(user, "data.user"));
     r = json_set(r, "allowed", slice_str(t->refusal.len == 0 ? "true" : "false"));
@@ -478,8 +480,8 @@ static slice make_report(const struct trace *t, slice user, slice streams, bool 
                     trace_notes(t, json_get(user, "data.permissions.publish"), was_delivered));
 }
 
-/* Returns whether a delivery with the headers of a trace would arrive like one without, and be reported. */
-static bool can_trace_delivery(const struct trace *t)
+/* Returns whether the message can be delivered with trace headers, to the same effect, and be traced. */
+static bool can_deliver_with_trace_headers(const struct trace *t)
 {
     enum { LONGER_BY = 2 }; /* The second trace has "false" for "true", and perhaps a longer inbox. */
     for (struct json_walk w = json_walk_of(json_list_end(&t->stored)); json_next(&w);) {
@@ -503,15 +505,15 @@ void run_trace(void)
     const slice user = t.has_inbox ? api_optional(SLICE_LIT("$SYS.REQ.USER.INFO"), SLICE_EMPTY) : SLICE_EMPTY;
     const slice publish = json_get(user, "data.permissions.publish");
     if (!send_traced(&t, false)) {
-        if (look_up_rule(&t, publish))
+        if (find_refusing_permission_rule(&t, publish))
             cli_fail(CLI_FAILED, "this user may not publish to %.*s: %.*s", CLI_S(t.subject), CLI_S(t.rule));
         cli_fail(CLI_FAILED, "this server traces only for a user who may publish and subscribe to %s.>",
                  connection_inbox_prefix());
     }
     const bool delivers = flag_on("deliver") && t.refusal.len == 0;
-    /* The streams are described before the delivery, as the message finds them. */
-    const slice streams = passes_first_server(&t) ? describe_streams(&t) : SLICE_LIT("[]");
-    const bool traces_delivery = delivers && can_trace_delivery(&t);
+    /* The streams are described before the delivery changes their state. */
+    const slice streams = is_accepted_by_first_server(&t) ? describe_streams(&t) : SLICE_LIT("[]");
+    const bool traces_delivery = delivers && can_deliver_with_trace_headers(&t);
     if (traces_delivery && !send_traced(&t, true))
         cli_fail(CLI_FAILED, "the server has refused the second trace");
     if (delivers && !traces_delivery) {
@@ -520,7 +522,7 @@ void run_trace(void)
     }
     count_accepting_streams(&t, streams, traces_delivery);
     if (t.rule.len == 0)
-        look_up_rule(&t, publish);
+        find_refusing_permission_rule(&t, publish);
     const slice report = make_report(&t, user, streams, delivers);
     if (flag_on("json"))
         json_print(report);

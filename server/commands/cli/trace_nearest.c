@@ -1,4 +1,4 @@
-/* Finds the subjects that resemble one which nothing takes, for `midge trace`. */
+/* Finds subjects that resemble the traced subject, to show possible typos in `midge trace`. */
 #include "base/spelling.h"
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/json.h"
@@ -47,7 +47,7 @@ static size_t count_literal_bytes(slice pattern)
 /* Returns the number of typos between a subject and a pattern, or SIZE_MAX if they would change more than
  * half of the pattern's own text. A missing or an extra token at either end counts as two, however long it
  * is. */
-static size_t distance_to(slice pattern, slice subject)
+static size_t count_typos_against_pattern(slice pattern, slice subject)
 {
     const slice like = fill_wildcards(pattern, subject);
     const slice shorter = like.len < subject.len ? like : subject,
@@ -69,7 +69,7 @@ static void offer(struct search *s, slice pattern, const char *kind, slice name)
         codec_subject_matches(pattern, s->subject))
         return;
     struct arena *outer = cli_scope_begin();
-    const size_t distance = distance_to(pattern, s->subject);
+    const size_t distance = count_typos_against_pattern(pattern, s->subject);
     cli_scope_end(outer);
     size_t at = 0;
     for (; at < s->count && s->best[at].distance <= distance; at++) {
@@ -83,19 +83,19 @@ static void offer(struct search *s, slice pattern, const char *kind, slice name)
     s->best[at] = (struct candidate){pattern, cli_format("%s %.*s", kind, CLI_S(name)), distance};
 }
 
-static void consider_patterns(struct search *s, slice patterns, const char *kind, slice name)
+static void add_similar_patterns(struct search *s, slice patterns, const char *kind, slice name)
 {
     for (struct json_walk w = json_walk_of(patterns); json_next(&w);)
         offer(s, json_get_text(w.value, ""), kind, name);
 }
 
-static void consider_stream(struct search *s, slice info)
+static void add_similar_subjects_of_stream(struct search *s, slice info)
 {
-    consider_patterns(s, json_get(info, "config.subjects"), "stream", json_get_text(info, "config.name"));
+    add_similar_patterns(s, json_get(info, "config.subjects"), "stream", json_get_text(info, "config.name"));
 }
 
 /* A user with grants may not list the streams, but may get the info of some. */
-static void consider_granted_streams(struct search *s)
+static void search_subjects_of_granted_streams(struct search *s)
 {
     const slice user = api_optional(SLICE_LIT("$SYS.REQ.USER.INFO"), SLICE_EMPTY);
     size_t asked = 0;
@@ -104,28 +104,29 @@ static void consider_granted_streams(struct search *s)
         const slice entry = json_get_text(w.value, "");
         if (slice_starts(entry, SLICE_LIT("$JS.API.STREAM.INFO.")) && !codec_subject_has_wildcard(entry) &&
             asked++ < STREAMS_ASKED_MAX)
-            consider_stream(s, api_optional(api_subject(slice_from(entry, strlen("$JS.API."))), SLICE_EMPTY));
+            add_similar_subjects_of_stream(
+                s, api_optional(api_subject(slice_from(entry, strlen("$JS.API."))), SLICE_EMPTY));
     }
 }
 
-static void consider_streams(struct search *s)
+static void search_subjects_of_streams(struct search *s)
 {
     for (int64_t offset = 0, total = 1; offset < total;) {
         const slice page = api_optional(api_subject(SLICE_LIT("STREAM.LIST")),
                                         cli_format("{\"offset\":%lld}", (long long)offset));
         if (page.len == 0 && offset == 0)
-            consider_granted_streams(s);
+            search_subjects_of_granted_streams(s);
         if (json_get_int(page, "limit") <= 0)
             return;
         for (struct json_walk w = json_walk_of(json_get(page, "streams")); json_next(&w);)
-            consider_stream(s, w.value);
+            add_similar_subjects_of_stream(s, w.value);
         total = json_get_int(page, "total");
         offset = api_sum(offset, json_get_int(page, "limit"));
     }
 }
 
 /* The servers list only the connections of the user's account. */
-static void consider_subscribers(struct search *s)
+static void search_subjects_of_subscribers(struct search *s)
 {
     const slice inbox = connection_inbox();
     struct nats_message m;
@@ -137,7 +138,7 @@ static void consider_subscribers(struct search *s)
         for (struct json_walk w = json_walk_of(json_get(m.payload, "data.connections")); json_next(&w);) {
             const slice mqtt = json_get_text(w.value, "mqtt_client"),
                         name = mqtt.len > 0 ? mqtt : json_get_text(w.value, "name");
-            consider_patterns(
+            add_similar_patterns(
                 s, json_get(w.value, "subscriptions_list"), mqtt.len > 0 ? "MQTT subscriber" : "subscriber",
                 name.len > 0 ? name
                              : cli_format("with connection %lld", (long long)json_get_int(w.value, "cid")));
@@ -146,16 +147,17 @@ static void consider_subscribers(struct search *s)
     connection_expect_denial(false);
 }
 
-slice trace_find_nearest(slice subject, slice streams, size_t most)
+slice trace_find_similar_subjects(slice subject, slice streams, size_t most)
 {
     struct search s = {.subject = subject, .most = most};
     struct json_list all = json_list_new();
     for (struct json_walk stream = json_walk_of(streams); json_next(&stream);) {
         for (struct json_walk w = json_walk_of(json_get(stream.value, "consumers")); json_next(&w);)
-            consider_patterns(&s, json_get(w.value, "filters"), "consumer", json_get_text(w.value, "name"));
+            add_similar_patterns(&s, json_get(w.value, "filters"), "consumer",
+                                 json_get_text(w.value, "name"));
     }
-    consider_streams(&s);
-    consider_subscribers(&s);
+    search_subjects_of_streams(&s);
+    search_subjects_of_subscribers(&s);
     for (size_t i = 0; i < s.count; i++)
         json_list_add(&all, cli_format("{\"subject\":%.*s,\"taken_by\":%.*s}",
                                        CLI_S(json_of_text(s.best[i].pattern)),

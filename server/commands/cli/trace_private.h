@@ -14,6 +14,6 @@ void trace_print_stream(slice description);
 
 /* trace_nearest.c: returns an array of the subjects that a stream, a consumer of `streams` or a subscriber
  * takes, and that differ from `subject` by at most `most` typos. The nearest comes first. */
-slice trace_find_nearest(slice subject, slice streams, size_t most);
+slice trace_find_similar_subjects(slice subject, slice streams, size_t most);
 
 #endif

@@ -16,7 +16,7 @@ static void warn(struct json_list *warnings, slice text)
 }
 
 /* Returns why the stream refuses a message of this size, as far as its info shows that, or an empty slice. */
-static slice find_refusal(slice info, size_t size)
+static slice why_stream_would_refuse_message(slice info, size_t size)
 {
     const slice c = json_get(info, "config");
     const long long max_msgs = json_get_int(c, "max_msgs"), max_size = json_get_int(c, "max_msg_size");
@@ -115,7 +115,7 @@ static slice describe_consumer(slice info, slice stream, bool is_match, bool is_
                     "warnings", warnings);
 }
 
-/* Returns the infos of the consumers that the user's grants name, because no such grant allows the list. */
+/* Returns the infos of the consumers named in the user's grants. Such a user may not list consumers. */
 static slice granted_consumers(slice stream)
 {
     const slice prefix = cli_format("$JS.API.CONSUMER.INFO.%.*s.", CLI_S(stream));
@@ -165,7 +165,7 @@ slice trace_describe_stream(slice name, slice subject, size_t size)
                  : json_get_text(info, "error.description"));
         return json_set(s, "warnings", json_list_end(&warnings));
     }
-    const slice refusal = find_refusal(info, size);
+    const slice refusal = why_stream_would_refuse_message(info, size);
     s = json_set(s, "refusal", refusal.len > 0 ? json_of_text(refusal) : SLICE_EMPTY);
     s = json_set(s, "has_room", slice_str(has_room(json_get(info, "config")) ? "true" : "false"));
     check_limits(&warnings, info, subject, size);

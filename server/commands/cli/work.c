@@ -90,7 +90,7 @@ static char *writable(slice text)
 }
 
 /* Returns a file in memory with the payload. Unlike a pipe, it needs no attention while the program runs. */
-static int open_input(slice payload)
+static int open_payload_as_memory_file(slice payload)
 {
     const int fd = memfd_create("payload", MFD_CLOEXEC);
     path_check(fd >= 0, "create", "the program's input");
@@ -133,7 +133,7 @@ static int start_program(const struct nats_message *m, const struct codec_ack_re
     char **argv = cli_alloc(operand_count() * sizeof *argv);
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
-    const int input = open_input(m->payload);
+    const int input = open_payload_as_memory_file(m->payload);
     for (size_t i = 2; i < operand_count(); i++)
         argv[i - 2] = writable(slice_str(operand(i)));
     path_check(posix_spawn_file_actions_init(&actions) == 0 && posix_spawnattr_init(&attributes) == 0 &&
@@ -149,7 +149,7 @@ static int start_program(const struct nats_message *m, const struct codec_ack_re
 }
 
 /* Returns the element of the plain backoff for this delivery, which is also its ack wait, or 0. */
-static int64_t plain_backoff(slice config, uint64_t delivery)
+static int64_t standard_backoff_for_delivery(slice config, uint64_t delivery)
 {
     int64_t wait = 0;
     for (struct json_walk w = json_walk_of(json_get(config, "backoff")); delivery > 0 && json_next(&w);
@@ -188,13 +188,13 @@ static slice nak_for(slice config, uint64_t delivery)
 {
     if (backoff_setting(config).len > 0 && !flag_given("delay"))
         return SLICE_LIT("-NAK");
-    const int64_t planned = plain_backoff(config, delivery);
+    const int64_t planned = standard_backoff_for_delivery(config, delivery);
     return cli_format("-NAK {\"delay\":%lld}",
                       (long long)flag_number("delay", planned > 0 ? planned : NS_PER_SECOND));
 }
 
-static void send_result(const struct nats_message *m, const struct codec_ack_reply *place, slice config,
-                        int status)
+static void ack_job_by_exit_status(const struct nats_message *m, const struct codec_ack_reply *place,
+                                   slice config, int status)
 {
     const bool gives_up = WIFEXITED(status) && WEXITSTATUS(status) == EXIT_GIVE_UP;
     const slice why = WIFEXITED(status) ? cli_format("exit code %d", WEXITSTATUS(status))
@@ -228,8 +228,8 @@ static void run_job(const struct nats_message *m, slice config)
 {
     struct codec_ack_reply place = {.delivered = 0};
     codec_ack_reply_read(m->reply, &place);
-    const int64_t planned = plain_backoff(config, place.delivered);
-    puller_undo_with(kill_program);
+    const int64_t planned = standard_backoff_for_delivery(config, place.delivered);
+    puller_set_undo_hook(kill_program);
     copy_program_stderr();
     errors.len = 0;
     const int error = start_program(m, &place);
@@ -238,11 +238,11 @@ static void run_job(const struct nats_message *m, slice config)
         /* If the NAK is lost, the ack wait returns the message. */
         (void)puller_ack(m, SLICE_EMPTY, SLICE_LIT("-NAK {\"delay\":0}"));
         errno = error;
-        path_fail("run", operand(2));
+        path_fail_with_errno("run", operand(2));
     }
-    send_result(m, &place, config,
-                await_program(m, planned > 0 ? planned : json_get_int(config, "ack_wait")));
-    puller_undo_with(NULL);
+    ack_job_by_exit_status(m, &place, config,
+                           await_program(m, planned > 0 ? planned : json_get_int(config, "ack_wait")));
+    puller_set_undo_hook(NULL);
 }
 
 /* Fails unless the program exists, so that a typo does not use up a delivery. */

@@ -142,15 +142,15 @@ static slice with_import(slice imports, slice import)
 static slice apply_account(const struct call *c, slice nats, const struct given *g)
 {
     static const char *const limits[] = {"conn", "payload", "subs", "disk_storage", "mem_storage"};
-    if (g->id == OPT_MEMORY && slice_eq_str(call_number(g), "0") &&
+    if (g->id == OPT_MEMORY && slice_eq_str(call_option_as_json_number(g), "0") &&
         json_member(json_member(nats, "limits"), "mem_storage").len > 0)
         fputs("midge creds: warning: an account that loses all storage also loses the messages of its memory "
               "streams; --connections 0 suspends it\n",
               stderr);
     if (g->id <= OPT_MEMORY)
-        return json_with(
-            nats, "limits",
-            json_with(json_member(nats, "limits"), limits[g->id - OPT_CONNECTIONS], call_number(g)));
+        return json_with(nats, "limits",
+                         json_with(json_member(nats, "limits"), limits[g->id - OPT_CONNECTIONS],
+                                   call_option_as_json_number(g)));
     if (g->id == OPT_TAG)
         return with_tag(nats, g->value);
     if (g->id == OPT_REMOVE_EXPORT || g->id == OPT_REMOVE_IMPORT)
@@ -247,9 +247,9 @@ void make_account(const struct call *c, const char *name)
 void run_account(const struct call *c)
 {
     lock_creds_dir();
-    call_allow_only_options(c, OPT_CONNECTIONS, OPT_TAG);
-    call_option_needs_either(c, OPT_PRIVATE, OPT_EXPORT_STREAM, OPT_EXPORT_SERVICE);
-    call_option_needs_either(c, OPT_RESPONSE_TYPE, OPT_EXPORT_SERVICE, 0);
+    call_refuse_options_outside_range(c, OPT_CONNECTIONS, OPT_TAG);
+    call_require_companion_option(c, OPT_PRIVATE, OPT_EXPORT_STREAM, OPT_EXPORT_SERVICE);
+    call_require_companion_option(c, OPT_RESPONSE_TYPE, OPT_EXPORT_SERVICE, 0);
     make_account(c, checked_name("an account", call_operand(c, 0, "the account's name")));
 }
 
@@ -258,7 +258,7 @@ void run_revoke(const struct call *c)
     lock_creds_dir();
     const char *account = checked_name("an account", call_operand(c, 0, "the account"));
     call_operand(c, 1, "the user's name");
-    call_allow_only_options(c, 0, 0);
+    call_refuse_options_outside_range(c, 0, 0);
     for (int i = 1; i < c->operand_count && strcmp(account, SYSTEM) == 0; i++) {
         if (strcmp(c->operands[i], "admin") == 0)
             fputs("midge creds: push logs in as this user; create another one of " SYSTEM
@@ -315,7 +315,7 @@ static int64_t time_after_revocation(const struct activation *a)
 
 void run_activate(const struct call *c)
 {
-    call_allow_only_options(c, OPT_EXPIRES, OPT_EXPIRES);
+    call_refuse_options_outside_range(c, OPT_EXPIRES, OPT_EXPIRES);
     const struct activation a = activation_of(c);
     const struct key by = read_key(path_to(a.account, "account.seed"), CODEC_NKEY_ACCOUNT);
     slice nats = json_with(SLICE_LIT("{\"type\":\"activation\",\"version\":2}"), "subject",
@@ -330,7 +330,7 @@ void run_activate(const struct call *c)
 void run_deactivate(const struct call *c)
 {
     lock_creds_dir();
-    call_allow_only_options(c, 0, 0);
+    call_refuse_options_outside_range(c, 0, 0);
     struct activation a = activation_of(c);
     slice nats = a.claims->generic.json, exports = SLICE_EMPTY;
     slice revoked = json_with_all(json_member(a.export, "revocations"), &a.importer, 1,
@@ -352,7 +352,7 @@ static void list_if_account(const char *, const char *name)
 
 void run_ls(const struct call *c)
 {
-    call_allow_only_options(c, 0, 0);
+    call_refuse_options_outside_range(c, 0, 0);
     if (c->operand_count > 0)
         list_account(checked_name("an account", c->operands[0]));
     else if (!exists(path_to("operator.jwt", NULL)))

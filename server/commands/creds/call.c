@@ -47,7 +47,7 @@ const char *option_name(int id)
     return "";
 }
 
-void call_allow_only_options(const struct call *c, int from, int to)
+void call_refuse_options_outside_range(const struct call *c, int from, int to)
 {
     for (size_t i = 0; i < c->count; i++) {
         if (c->given[i].id < from || c->given[i].id > to)
@@ -64,7 +64,7 @@ const struct given *call_option(const struct call *c, int id)
     return NULL;
 }
 
-void call_option_needs_either(const struct call *c, int id, int one, int other)
+void call_require_companion_option(const struct call *c, int id, int one, int other)
 {
     if (call_option(c, id) != NULL && call_option(c, one) == NULL && call_option(c, other) == NULL)
         die_with(CLI_USAGE, "--%s needs --%s%s%s in the same command", option_name(id), option_name(one),
@@ -78,7 +78,7 @@ const char *call_operand(const struct call *c, int i, const char *what)
     return c->operands[i];
 }
 
-slice call_number(const struct given *g)
+slice call_option_as_json_number(const struct given *g)
 {
     char *end;
     int64_t n = strtoll(g->value, &end, 10);

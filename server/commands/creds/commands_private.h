@@ -61,15 +61,15 @@ struct call {
 /* ---- call.c ---- */
 
 const char *option_name(int id);
-void call_allow_only_options(const struct call *c, int from, int to);
+void call_refuse_options_outside_range(const struct call *c, int from, int to);
 /* Returns the last use of an option, or NULL. */
 const struct given *call_option(const struct call *c, int id);
 /* Ends the program if the option `id` is given without the option `one` or the option `other`. */
-void call_option_needs_either(const struct call *c, int id, int one, int other);
+void call_require_companion_option(const struct call *c, int id, int one, int other);
 const char *call_operand(const struct call *c, int i, const char *what);
 /* Returns the value of a limit option as a JSON number. Limits in bytes accept the units of the configuration
  * file, as in 1G or 512MB. */
-slice call_number(const struct given *g);
+slice call_option_as_json_number(const struct given *g);
 /* Ends the program if a server would refuse the JWT. */
 void check_signed(slice text);
 

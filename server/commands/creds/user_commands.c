@@ -81,11 +81,12 @@ static slice apply_user(slice nats, const struct given *g, int64_t *expires)
     case OPT_TAG:
         return with_tag(nats, g->value);
     case OPT_ALLOW_RESPONSES:
-        if (g->value != NULL && slice_eq_str(call_number(g), "0")) /* A server would treat 0 as 1. */
+        if (g->value != NULL &&
+            slice_eq_str(call_option_as_json_number(g), "0")) /* A server would treat 0 as 1. */
             die_with(CLI_USAGE, "--allow-responses takes a number above 0, or -1");
-        return json_with(
-            nats, "resp",
-            json_with(json_member(nats, "resp"), "max", g->value == NULL ? SLICE_LIT("1") : call_number(g)));
+        return json_with(nats, "resp",
+                         json_with(json_member(nats, "resp"), "max",
+                                   g->value == NULL ? SLICE_LIT("1") : call_option_as_json_number(g)));
     case OPT_RESPONSE_TTL:
         return json_with(
             nats, "resp",
@@ -178,7 +179,7 @@ void make_user(const struct call *c, const char *account, const char *user)
 
 void run_renew(const struct call *c)
 {
-    call_allow_only_options(c, OPT_EXPIRES, OPT_EXPIRES);
+    call_refuse_options_outside_range(c, OPT_EXPIRES, OPT_EXPIRES);
     renew_user(checked_name("an account", call_operand(c, 0, "the account")),
                checked_name("a user", call_operand(c, 1, "the user's name")),
                c->count > 0 ? lifetime(call_option(c, OPT_EXPIRES)) : 0);
@@ -186,8 +187,8 @@ void run_renew(const struct call *c)
 
 void run_user(const struct call *c)
 {
-    call_allow_only_options(c, OPT_TAG, OPT_BEARER);
-    call_option_needs_either(c, OPT_RESPONSE_TTL, OPT_ALLOW_RESPONSES, 0);
+    call_refuse_options_outside_range(c, OPT_TAG, OPT_BEARER);
+    call_require_companion_option(c, OPT_RESPONSE_TTL, OPT_ALLOW_RESPONSES, 0);
     make_user(c, checked_name("an account", call_operand(c, 0, "the account")),
               checked_name("a user", call_operand(c, 1, "the user's name")));
 }

@@ -347,7 +347,7 @@ static void a_mark_uncovers_no_header(void)
                             SLICE_LIT("NATS/1.0\nNats-Rollup: all\r\nMidge-Dead-Letter-Subject: a\r\n\r\n")};
     struct unchecked_letter room;
     slice value;
-    CU_ASSERT_FATAL(targets_mark_letter_unverified(&m, &room));
+    CU_ASSERT_FATAL(targets_mark_dead_letter_unverified(&m, &room));
     CU_ASSERT(targets_is_dead_letter(m.hdr) && !codec_headers_get(m.hdr, SLICE_LIT("Nats-Rollup"), &value));
     free(room.hdr.ptr);
 }

@@ -132,7 +132,7 @@ enum store_rc __wrap_queue_trim(struct queues *, struct queue *);
 
 enum store_rc __wrap_queue_trim(struct queues *t, struct queue *q)
 {
-    const uint64_t more = queue_forwards(q) && q->listed > 0 ? pretended_bytes : 0;
+    const uint64_t more = queue_is_forwarding(q) && q->listed > 0 ? pretended_bytes : 0;
     pretences += more > 0;
     q->listed_bytes += more;
     const enum store_rc rc = __real_queue_trim(t, q);

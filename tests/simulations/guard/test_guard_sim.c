@@ -85,10 +85,10 @@ bool __wrap_permissions_needs_filter(const struct permissions *p, slice subject,
            __real_permissions_needs_filter(p, subject, queue);
 }
 
-WRAP(leaf_rules_may_open_get);
-bool __wrap_leaf_rules_may_open_get(const struct leaf_rules *r, slice subject)
+WRAP(leaf_rules_may_allow_reply_to_peer);
+bool __wrap_leaf_rules_may_allow_reply_to_peer(const struct leaf_rules *r, slice subject)
 {
-    return bug == GRANT_OUTRANKS_LISTS || __real_leaf_rules_may_open_get(r, subject);
+    return bug == GRANT_OUTRANKS_LISTS || __real_leaf_rules_may_allow_reply_to_peer(r, subject);
 }
 
 WRAP(leaf_rules_to_peer);
@@ -167,10 +167,10 @@ static bool pass_on_unless_forgotten(void *listener, const struct effect *e)
     return is_forgotten || l->fn(l->ctx, e);
 }
 
-WRAP(stream_effects);
-bool __wrap_stream_effects(const struct stream_config *c, effect_fn fn, void *ctx)
+WRAP(stream_for_each_effect);
+bool __wrap_stream_for_each_effect(const struct stream_config *c, effect_fn fn, void *ctx)
 {
-    return __real_stream_effects(c, pass_on_unless_forgotten, &(struct listener){fn, ctx});
+    return __real_stream_for_each_effect(c, pass_on_unless_forgotten, &(struct listener){fn, ctx});
 }
 
 WRAP(get_reply_check);
@@ -227,30 +227,30 @@ bool __wrap_js_guard_request(struct targets_check *c, const struct targets_call 
            __real_js_guard_request(c, call, m);
 }
 
-WRAP(client_withholds_stored);
-bool __wrap_client_withholds_stored(struct client *c, const struct delivery *d, slice queue,
-                                    const struct message *m)
+WRAP(client_must_withhold_stored_message);
+bool __wrap_client_must_withhold_stored_message(struct client *c, const struct delivery *d, slice queue,
+                                                const struct message *m)
 {
-    return bug != HTTP_REPLIES_ARE_UNCHECKED && __real_client_withholds_stored(c, d, queue, m);
+    return bug != HTTP_REPLIES_ARE_UNCHECKED && __real_client_must_withhold_stored_message(c, d, queue, m);
 }
 
-WRAP(permissions_hides_stored);
-bool __wrap_permissions_hides_stored(const struct permissions *p, slice subject, slice queue)
+WRAP(permissions_deny_stored_subject);
+bool __wrap_permissions_deny_stored_subject(const struct permissions *p, slice subject, slice queue)
 {
     return bug == MQTT_STREAMS_IGNORE_TOPICS ? !permissions_deliver(p, subject, queue)
-                                             : __real_permissions_hides_stored(p, subject, queue);
+                                             : __real_permissions_deny_stored_subject(p, subject, queue);
 }
 
-WRAP(denials_read);
-struct permissions *__wrap_denials_read(slice hdr)
+WRAP(denials_parse_from_headers);
+struct permissions *__wrap_denials_parse_from_headers(slice hdr)
 {
-    return bug == GETS_ENTER_STREAMS ? NULL : __real_denials_read(hdr);
+    return bug == GETS_ENTER_STREAMS ? NULL : __real_denials_parse_from_headers(hdr);
 }
 
-WRAP(permissions_is_one_inbox);
-bool __wrap_permissions_is_one_inbox(slice pattern)
+WRAP(permissions_is_single_inbox_pattern);
+bool __wrap_permissions_is_single_inbox_pattern(slice pattern)
 {
-    return bug == INBOXES_ARE_OPEN || __real_permissions_is_one_inbox(pattern);
+    return bug == INBOXES_ARE_OPEN || __real_permissions_is_single_inbox_pattern(pattern);
 }
 
 static void test_no_sequence_of_requests_shows_a_denied_message(void)

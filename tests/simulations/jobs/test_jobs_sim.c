@@ -21,10 +21,11 @@ bool __wrap_dead_copy_needs_sync(slice hdr)
            __real_dead_copy_needs_sync(hdr);
 }
 
-__typeof__(stream_expiry_waits) __real_stream_expiry_waits, __wrap_stream_expiry_waits;
-bool __wrap_stream_expiry_waits(const struct stream_config *c)
+__typeof__(stream_max_age_awaits_dead_letters) __real_stream_max_age_awaits_dead_letters,
+    __wrap_stream_max_age_awaits_dead_letters;
+bool __wrap_stream_max_age_awaits_dead_letters(const struct stream_config *c)
 {
-    return bug != JOBS_NOT_SPARED && __real_stream_expiry_waits(c);
+    return bug != JOBS_NOT_SPARED && __real_stream_max_age_awaits_dead_letters(c);
 }
 
 static const char *play_written(uint64_t n, FILE *log)

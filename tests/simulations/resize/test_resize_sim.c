@@ -18,11 +18,11 @@ static enum bug {
     OLD_ASSIGNMENT, /* after a power cut, a stream runs alone although it has founded a Raft group */
 } bug;
 
-bool __real_js_stored_has_unknown_log(const struct js_clustered *c);
-bool __wrap_js_stored_has_unknown_log(const struct js_clustered *c);
-bool __wrap_js_stored_has_unknown_log(const struct js_clustered *c)
+bool __real_js_stored_has_unassigned_raft_log(const struct js_clustered *c);
+bool __wrap_js_stored_has_unassigned_raft_log(const struct js_clustered *c);
+bool __wrap_js_stored_has_unassigned_raft_log(const struct js_clustered *c)
 {
-    return bug != OLD_ASSIGNMENT && __real_js_stored_has_unknown_log(c);
+    return bug != OLD_ASSIGNMENT && __real_js_stored_has_unassigned_raft_log(c);
 }
 
 void __real_converge_next(const struct converge_input *in, struct converge_step *step);

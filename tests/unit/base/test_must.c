@@ -118,12 +118,13 @@ static void have_empty_reserve(void)
 
 static void blocks_have_their_contents(void)
 {
-    char *text = must_text("a\0b", 3), *empty = must_text(NULL, 0), *number = must_printf("%05d", 42);
+    char *text = must_copy_as_string("a\0b", 3), *empty = must_copy_as_string(NULL, 0),
+         *number = must_printf("%05d", 42);
     CU_ASSERT(memcmp(text, "a\0b", 4) == 0 && empty[0] == '\0' && strcmp(number, "00042") == 0);
     number = must_realloc(number, 4096);
     CU_ASSERT_STRING_EQUAL(number, "00042");
     int *zeros = must_calloc(3, sizeof *zeros);
-    void *aligned = must_aligned(256, 256);
+    void *aligned = must_aligned_alloc(256, 256);
     CU_ASSERT(zeros[2] == 0 && (uintptr_t)aligned % 256 == 0);
     free(must_realloc(must_calloc(0, 0), 0));
     free(aligned);

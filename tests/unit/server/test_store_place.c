@@ -29,8 +29,8 @@ static void end_with(const char *wanted)
     struct env *env = env_uv_new();
     struct log *log = env != NULL ? log_new(env) : NULL;
     CU_ASSERT_FATAL(log != NULL);
-    const char *dir = store_place_choose(&(struct opt_jetstream){.enabled = true}, sim_disk_base(disk), log,
-                                         room, err, sizeof err);
+    const char *dir = store_place_choose_directory(&(struct opt_jetstream){.enabled = true},
+                                                   sim_disk_base(disk), log, room, err, sizeof err);
     CU_ASSERT_STRING_EQUAL(dir != NULL ? dir : "", wanted);
     log_free(log);
     env_uv_free(env);

@@ -71,10 +71,10 @@ static void a_restart_keeps_only_a_small_buffer_and_no_byte(void)
         CU_ASSERT(appender_flush(&a, f) == 0 && holds(disk_posix(), path, length, true));
         disk_close(f);
         gather(&a, 9);
-        appender_restart(&a, a.cap);
+        appender_reset_for_new_file(&a, a.cap);
         CU_ASSERT(a.pages != NULL && a.size == 0 && a.gathered == 0);
     }
-    appender_restart(&a, a.cap - 1);
+    appender_reset_for_new_file(&a, a.cap - 1);
     CU_ASSERT(a.pages == NULL && a.cap == 0);
     unlink(path);
 }

@@ -36,7 +36,7 @@ static void renew(struct js_lease *l)
     net_arm(loop, &l->lapse, loop->now + LEASE_NS, end, l);
 }
 
-static bool read_renewal(struct internal_sub *box, const struct internal_msg *)
+static bool on_lease_renewal(struct internal_sub *box, const struct internal_msg *)
 {
     struct js_lease *l = (struct js_lease *)box;
     if (l->stream != NULL)
@@ -52,7 +52,7 @@ static struct js_lease *find(const struct hosted_stream *h, slice id)
     return l;
 }
 
-/* Returns whether the lease is valid. After a rollback, its recorded states may refer to other messages. */
+/* Returns whether the lease is valid. A rollback invalidates the consumer states that it has recorded. */
 static bool holds(const struct js_lease *l)
 {
     return l != NULL && stream_lease_holds(l->stream->engine, l->token) &&
@@ -80,7 +80,7 @@ bool js_lease_take(struct hosted_stream *h, slice id, struct js_saved_consumer *
                            .losses = stream_losses(h->engine)};
     h->leases = l;
     snprintf(l->id, sizeof l->id, "%.*s", LOG_SLICE(id));
-    internal_sub_init(&l->box, h->shard->delivery, 16, (size_t)64 << 10, read_renewal);
+    internal_sub_init(&l->box, h->shard->delivery, 16, (size_t)64 << 10, on_lease_renewal);
     if (!js_subscribe(&l->box, h->account, &l->renewals, 0, "$JS.SNAPSHOT.ACK.lease.%s", l->id)) {
         end(l);
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
@@ -89,10 +89,10 @@ bool js_lease_take(struct hosted_stream *h, slice id, struct js_saved_consumer *
     return true;
 }
 
-bool js_lease_use(struct hosted_stream *h, slice id, struct js_saved_consumer **consumers)
+bool js_lease_take_consumer_states(struct hosted_stream *h, slice id, struct js_saved_consumer **consumers)
 {
     struct js_lease *l = find(h, id);
-    if (l != NULL && l->is_used) { /* A lease's second backup gets the present states. */
+    if (l != NULL && l->is_used) { /* A second backup uses the current consumer states. */
         end(l);
         return false;
     }

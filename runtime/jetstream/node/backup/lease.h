@@ -25,7 +25,7 @@ enum { LEASES_MAX = 8 };
 bool js_lease_take(struct hosted_stream *, slice id, struct js_saved_consumer *consumers,
                    struct js_failure *);
 /* If the lease is valid and unused, replaces *consumers by its recorded states, and returns true. */
-bool js_lease_use(struct hosted_stream *, slice id, struct js_saved_consumer **consumers);
+bool js_lease_take_consumer_states(struct hosted_stream *, slice id, struct js_saved_consumer **consumers);
 /* Ends the lease. Returns false with the failure unless a backup has used it, and it has held until now. */
 bool js_lease_release(struct hosted_stream *, slice id, struct js_failure *);
 void js_leases_end(struct hosted_stream *);

@@ -490,7 +490,7 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
     if (r->deliver_subject.len == 0)
         return r->releases ? js_lease_release(h, r->lease, why) : take_lease(h, r, elsewhere, why);
     if (r->runs)
-        stream_runs_begin(h->engine);
+        stream_begin_recording_server_runs(h->engine);
     struct js_snapshot *s = must_calloc(1, sizeof *s);
     bool is_whole = stream_finish_removal(h->engine) == STORE_OK; /* A backup must not have half a rollup. */
     const struct store_state state = hosted_store_state(h);
@@ -513,7 +513,7 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
     internal_sub_init(&s->box, h->shard->delivery, (size_t)s->slots + 1024, (size_t)16 << 20, read_ack);
     s->next = h->snapshots;
     h->snapshots = s;
-    bool ok = is_whole && (js_lease_use(h, r->lease, &s->consumers) || r->no_consumers ||
+    bool ok = is_whole && (js_lease_take_consumer_states(h, r->lease, &s->consumers) || r->no_consumers ||
                            add_consumers(&s->consumers, h));
     if (ok)
         list_consumers(s);

@@ -421,10 +421,11 @@ static bool is_silent_member(void *clustered, slice id)
     return js_group_has_member(&meta, server) && !js_clustered_member_responds(c, server);
 }
 
-bool js_adopt_allows_task(struct js_clustered *c, const struct js_task *t, struct js_failure *why)
+bool js_adopt_check_consumer_delete(struct js_clustered *c, const struct js_task *t, struct js_failure *why)
 {
     return t->kind != JS_CONSUMER_DELETE ||
-           !announcements_have_silent_holder(&c->announcements, t->account, t->stream, is_silent_member, c) ||
+           !announcements_is_stream_on_silent_server(&c->announcements, t->account, t->stream,
+                                                     is_silent_member, c) ||
            js_fail(why, JS_ERR_CLUSTER_NOT_AVAIL);
 }
 

@@ -42,8 +42,8 @@ bool js_adopt_is_on_former_name(const struct js_clustered *, const struct asset_
 
 /* ---- the receiving servers ---- */
 
-/* [meta leader] Fails if the task deletes a consumer that a silent server may still offer for adoption. */
-bool js_adopt_allows_task(struct js_clustered *, const struct js_task *, struct js_failure *);
+/* [meta leader] Refuses to delete a consumer while an unresponsive server may still offer it for adoption. */
+bool js_adopt_check_consumer_delete(struct js_clustered *, const struct js_task *, struct js_failure *);
 /* Handles a message on $SYS.JSC.`what`. Returns false if it is none of this module's. */
 bool js_adopt_receive(struct js_clustered *, slice what, slice body);
 

@@ -241,7 +241,7 @@ enum js_disposition js_clustered_responder(void *node, enum js_request_scope ask
         return JS_REFUSE;
     }
     if (scene.leader && (asked == JS_SCOPE_STREAM || asked == JS_SCOPE_STREAM_INFO) &&
-        js_clustered_find_stream_on_removed(c, account, stream) != NULL)
+        js_clustered_stream_on_removed_servers(c, account, stream) != NULL)
         return JS_HANDLE_HERE;
     enum js_disposition d = api_responder(&scene, asked, account, stream, consumer, why);
     if (d == JS_HANDLE_HERE && asked == JS_SCOPE_STREAM_INFO && cannot_describe(c, account, stream)) {
@@ -259,7 +259,7 @@ enum js_disposition js_clustered_responder(void *node, enum js_request_scope ask
         js_fail(why, name.consumer.len > 0 ? JS_ERR_CONSUMER_NOT_FOUND : JS_ERR_STREAM_NOT_FOUND);
         return JS_REFUSE_LATER; /* The creation is not committed, so its servers may not know of it. */
     }
-    /* A list, or the reply that a name is unknown, could miss what another leader has created. */
+    /* If another leader was elected, a list or a "not found" from here could miss what it has created. */
     if (d == JS_HANDLE_HERE && scene.leader && c->api->is_read && asked != JS_SCOPE_SYSTEM &&
         (asked == JS_SCOPE_META || !has_asset(scene.table, &name)) &&
         atomic_load(&c->node->stale_reads) != JS_STALE_ALL && may_have_lost_leadership(c)) {
@@ -316,7 +316,7 @@ static bool was_served(struct js_clustered *c, const struct internal_msg *m, enu
     return late;
 }
 
-bool js_clustered_postpone(void *node, slice reply, const struct js_failure *f)
+bool js_clustered_defer_error_reply(void *node, slice reply, const struct js_failure *f)
 {
     const struct js_clustered *c = ((struct js_node *)node)->clustered;
     if (c == NULL)
@@ -340,8 +340,8 @@ struct unknown_name {
     enum js_error error;
 };
 
-/* Sends the delayed refusal. The request is not served again, lest it take effect after later ones. */
-static void refuse_unknown_name(struct leader_waiter *w, enum leader_verdict verdict)
+/* Sends the delayed "not found". The request is not retried, as it could take effect after later ones. */
+static void send_deferred_not_found(struct leader_waiter *w, enum leader_verdict verdict)
 {
     struct unknown_name *u = CONTAINER_OF(w, struct unknown_name, waiter);
     struct js_clustered *c = u->clustered;
@@ -353,7 +353,8 @@ static void refuse_unknown_name(struct leader_waiter *w, enum leader_verdict ver
     held_free(&u->held);
 }
 
-static void await_confirmation(struct js_clustered *c, const struct internal_msg *m, enum js_error error)
+static void defer_error_until_leader_confirmed(struct js_clustered *c, const struct internal_msg *m,
+                                               enum js_error error)
 {
     struct group_member *meta = &c->api->meta;
     struct unknown_name *u = held_new(&c->api->unconfirmed, HELD_CONFLICTS, sizeof *u, m);
@@ -361,7 +362,7 @@ static void await_confirmation(struct js_clustered *c, const struct internal_msg
         js_clustered_request(c, m, REQUEST_OVERDUE);
         return;
     }
-    u->waiter.fn = refuse_unknown_name;
+    u->waiter.fn = send_deferred_not_found;
     u->clustered = c;
     u->error = error;
     meta->node = c->node;
@@ -370,14 +371,14 @@ static void await_confirmation(struct js_clustered *c, const struct internal_msg
 }
 
 /* Delays a request that lacks storage until the next usage reports, which may show a delete or purge. */
-static void await_room(struct js_clustered *c, const struct internal_msg *m)
+static void defer_request_until_usage_reports(struct js_clustered *c, const struct internal_msg *m)
 {
     const bool is_first = c->api->for_room.queue.first == NULL;
     leader_wait_add(&c->api->for_room, c->node->api_shard, m);
     if (!is_first)
         return;
     js_clustered_publish(c, SLICE_LIT("$SYS.REQ.SERVER.PING.STATSZ"), SLICE_EMPTY, SLICE_EMPTY);
-    leader_wait_serve_after(&c->api->for_room, ROOM_STEP);
+    leader_wait_retry_after_delay(&c->api->for_room, ROOM_STEP);
 }
 
 void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, enum request_stage stage)
@@ -442,9 +443,9 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
     c->api->may_wait_for_room = false;
     c->api->serving = SLICE_EMPTY;
     if (c->api->needs_room)
-        await_room(c, l);
+        defer_request_until_usage_reports(c, l);
     else if (c->api->unknown_name != JS_OK)
-        await_confirmation(c, l, c->api->unknown_name);
+        defer_error_until_leader_confirmed(c, l, c->api->unknown_name);
     send_due_replies(c);
 }
 

@@ -79,7 +79,7 @@ enum js_disposition js_clustered_responder(void *node, enum js_request_scope, sl
 /* Returns whether the refusal of the current request is delayed. A request that lacks storage is served again
  * after newer usage reports, for up to two seconds. A "not found" waits until a quorum has confirmed the meta
  * leader. This is the `postpone` callback of struct js_api_sink. */
-bool js_clustered_postpone(void *node, slice reply, const struct js_failure *);
+bool js_clustered_defer_error_reply(void *node, slice reply, const struct js_failure *);
 /* Returns this server's role for a stream, or for its consumer if that is not NULL. Every replica of a
  * consumer returns API_LEADS, because only the stream's loop knows the consumer's leader. */
 enum api_role js_clustered_role(void *clustered, const struct asset_stream *, const struct asset_consumer *);

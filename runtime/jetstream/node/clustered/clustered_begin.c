@@ -31,13 +31,13 @@ static bool has_removed_server(const struct js_clustered *c, const struct asset_
     return false;
 }
 
-const struct asset_stream *js_clustered_find_stream_on_removed(const struct js_clustered *c, slice account,
-                                                               slice stream)
+const struct asset_stream *js_clustered_stream_on_removed_servers(const struct js_clustered *c, slice account,
+                                                                  slice stream)
 {
     const struct asset_stream *s =
         c->lead == NULL ? NULL : meta_engine_stream(js_clustered_table(c), account, stream);
     return s != NULL && s->stopped == NULL && has_removed_server(c, &s->now->group) &&
-                   meta_lead_awaits_removed(c->lead, s->now)
+                   meta_lead_stream_awaits_removed_server(c->lead, s->now)
                ? s
                : NULL;
 }
@@ -45,7 +45,7 @@ const struct asset_stream *js_clustered_find_stream_on_removed(const struct js_c
 static bool restart_empty_on_other_servers(struct js_clustered *c, const struct asset_stream *s,
                                            struct js_failure *why)
 {
-    if (!meta_lead_restart_empty(c->lead, s->now, js_node_wall(c->node), why))
+    if (!meta_lead_recreate_stream_empty(c->lead, s->now, js_node_wall(c->node), why))
         return false;
     log_about(
         c->node->options.log, LOG_WRN, log_stream(s->account, s->name),
@@ -59,7 +59,7 @@ bool js_clustered_begin_again(struct js_clustered *c, slice account, slice strea
     JS_ASSERT_API_LOOP(c->node);
     if (!js_stored_is_reviewed(c) || c->staging || c->failed)
         return js_fail(why, JS_ERR_CLUSTER_NOT_AVAIL);
-    const struct asset_stream *s = js_clustered_find_stream_on_removed(c, account, stream);
+    const struct asset_stream *s = js_clustered_stream_on_removed_servers(c, account, stream);
     if (s != NULL)
         return restart_empty_on_other_servers(c, s, why);
     s = meta_engine_stream(c->table, account, stream);

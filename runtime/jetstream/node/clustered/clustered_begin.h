@@ -20,8 +20,8 @@
     "let it begin again, empty, with `midge cluster begin-again`"
 
 /* Returns the stream if all its copies are on removed servers and this is the meta leader, or else NULL. */
-const struct asset_stream *js_clustered_find_stream_on_removed(const struct js_clustered *, slice account,
-                                                               slice stream);
+const struct asset_stream *js_clustered_stream_on_removed_servers(const struct js_clustered *, slice account,
+                                                                  slice stream);
 /* Runs the stream and its consumers on this volume. Returns false with the failure, and without a change, if
  * the stream does not wait for a volume here. */
 bool js_clustered_begin_again(struct js_clustered *, slice account, slice stream, struct js_failure *);

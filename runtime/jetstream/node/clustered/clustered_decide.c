@@ -172,7 +172,8 @@ static void propose_change(struct js_clustered *c, struct js_task *t)
     }
     if (t->kind == JS_MOVE || !slice_eq(client_info_owner(&client), t->account))
         rewrite_for_account(t, &client, &ask, &subject);
-    bool ok = js_adopt_allows_task(c, t, &why) && js_holder_allows(c, t, &why) && decide(c, t, &ask, &why);
+    bool ok = js_adopt_check_consumer_delete(c, t, &why) && js_holder_allows(c, t, &why) &&
+              decide(c, t, &ask, &why);
     free(subject.ptr);
     /* The API has already removed the asset from the catalog, which must be restored. */
     if (removes && (why.error == JS_ERR_INSUFFICIENT_RESOURCES || why.error == JS_ERR_CLUSTER_NOT_AVAIL))
@@ -252,7 +253,7 @@ static void run_or_query(struct js_clustered *c, struct js_task *t)
     struct js_task_extras with = {.restore = NULL};
     struct js_failure why = {0};
     if (t->consumer.len == 0 && !slice_eq_str(t->subject, "$JS.API.STREAM.LIST") &&
-        js_clustered_find_stream_on_removed(c, t->account, t->stream) != NULL) {
+        js_clustered_stream_on_removed_servers(c, t->account, t->stream) != NULL) {
         js_fail_text(&why, JS_ERR_STREAM_OFFLINE_REASON, "%s", JS_ABANDONED_TEXT);
         complete_task(c, t, &(struct js_task_result){.failure = &why});
         return;

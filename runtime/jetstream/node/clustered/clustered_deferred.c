@@ -57,7 +57,7 @@ static void complete_proposal(struct js_clustered *c, struct js_task *t, bool co
         js_api_done(t, &(struct js_task_result){.elsewhere = !committed}, js_node_wall(c->node));
 }
 
-static void free_held(struct clustered_deferred *e)
+static void free_deferred_entry(struct clustered_deferred *e)
 {
     free(e->to);
     free(e->reply);
@@ -89,7 +89,7 @@ static void review_held_task(void *ctx)
     } else {
         js_clustered_task(c->node, t);
     }
-    free_held(e);
+    free_deferred_entry(e);
 }
 
 /* Holds the task until `deadline` at the latest. */
@@ -154,8 +154,8 @@ void js_clustered_reply_after_commit(void *clustered, slice to, slice body)
         return;
     }
     hold_until_commit(c, NULL);
-    c->deferred->to = must_text(to.ptr, to.len);
-    c->deferred->reply = must_text(body.ptr, body.len);
+    c->deferred->to = must_copy_as_string(to.ptr, to.len);
+    c->deferred->reply = must_copy_as_string(body.ptr, body.len);
 }
 
 void js_clustered_wake_deferred(void *clustered)
@@ -174,6 +174,6 @@ void js_clustered_drop_deferred(struct js_clustered *c)
         struct clustered_deferred *e = c->deferred;
         c->deferred = e->next;
         net_disarm(c->node->api_loop, &e->timer);
-        free_held(e);
+        free_deferred_entry(e);
     }
 }

@@ -225,7 +225,7 @@ static bool describe_consumer(const struct js_clustered *c, struct js_goal *g, c
     if ((m->stream->config.storage == STORE_FILE && !k->config.mem_storage) || !may_be_outdated)
         g->state = arena_copy(g->own.arena, k->state);
     /* The state that makes the consumer wait for a reset applies only if the volume has no state for it. */
-    slice lost = consumer_assignment_lost_state(k, &m->stream->config);
+    slice lost = consumer_assignment_state_after_loss(k, &m->stream->config);
     if (lost.len > 0 && !group_has_log(&k->group) && m->stream->config.storage == STORE_FILE &&
         (k->recovered || k->predates_start) && js_cluster_had_other_volume(c->node->cluster))
         g->state = lost;

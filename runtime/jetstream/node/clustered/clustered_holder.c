@@ -171,8 +171,8 @@ static bool has_skipped_its_fetch(const struct js_clustered *c, const struct met
            group_learner(&m->old_stream->group, slice_str(c->self), true);
 }
 
-/* Returns true if this server has just fetched a stream that it is about to hold alone. */
-static bool has_ended_its_fetch(const struct js_clustered *c, const struct meta_change *m)
+/* Returns true if this server has just stopped being a learner for a file stream with one replica. */
+static bool has_just_become_sole_replica(const struct js_clustered *c, const struct meta_change *m)
 {
     slice self = slice_str(c->self);
     return js_stored_is_reviewed(c) && m->stream->config.storage == STORE_FILE &&
@@ -215,14 +215,14 @@ void js_holder_note(struct js_clustered *c, const struct meta_change *m)
         return;
     if (returns_after_rollback(c, m))
         set_mark_durably(c, m->stream, MARK_AWAY);
-    if (has_ended_its_fetch(c, m))
-        js_cluster_raise_generation(c->node->cluster, true);
+    if (has_just_become_sole_replica(c, m))
+        js_cluster_raise_volume_generation(c->node->cluster, true);
     if (!has_only_copy(c, m->stream))
         return;
     if (js_holder_accepts_loss(c, m->stream))
         js_stored_set_mark(c, m->stream, MARK_PARTIAL, false);
     else if (has_skipped_its_fetch(c, m) ||
-             (js_cluster_is_outdated(c->node->cluster) && !js_stored_is_reviewed(c)))
+             (js_cluster_is_volume_outdated(c->node->cluster) && !js_stored_is_reviewed(c)))
         set_mark_durably(c, m->stream, MARK_PARTIAL);
     if (js_stored_is_current(c) && c->holder->timer.slot == 0 &&
         (is_recorded_holder(c, m->stream) || may_be_away(c, m->stream)))
@@ -237,8 +237,8 @@ static bool is_only_copy_at_risk(const struct js_clustered *c, const struct asse
 void js_holder_close_outdated_streams(void *clustered)
 {
     struct js_clustered *c = clustered;
-    if (c->ended || !js_cluster_is_outdated(c->node->cluster) || !js_stored_is_current(c) || c->staging ||
-        c->failed)
+    if (c->ended || !js_cluster_is_volume_outdated(c->node->cluster) || !js_stored_is_current(c) ||
+        c->staging || c->failed)
         return;
     for (struct meta_walk w = {.table = c->table}; meta_walk_next(&w);) {
         if (is_only_copy_at_risk(c, w.stream))
@@ -251,7 +251,7 @@ void js_holder_close_outdated_streams(void *clustered)
             js_clustered_run_again(c, w.stream);
     }
     if (!stream_marks_at_risk(c->node->stream_marks))
-        js_cluster_accept_generation(c->node->cluster);
+        js_cluster_accept_volume_rollback(c->node->cluster);
 }
 
 /* The storage writes meta.inf only after the creation is durable, so the mark needs no fsync. */

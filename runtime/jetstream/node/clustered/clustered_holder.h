@@ -34,8 +34,8 @@ enum copy_holder js_holder_of(const struct js_clustered *, const struct stream_a
 /* Updates the stream's marker files after a change of its assignment, and schedules js_holder_report if
  * needed. Call it for every change of the table. */
 void js_holder_note(struct js_clustered *, const struct meta_change *);
-/* If this server runs on an earlier snapshot of its volume, marks the streams that only it has, and closes
- * them. Does nothing before the table is current. */
+/* If this server runs on an earlier snapshot of its volume, marks and closes the streams that have no other
+ * copy. Does nothing until this server has the current assignments. */
 void js_holder_close_outdated_streams(void *clustered);
 /* Marks this volume as having the stream's only copy (MARK_HELD), if it has it. Call it when a stream without
  * a Raft group has been opened or updated. */

@@ -341,7 +341,7 @@ bool js_clustered_has_all_commits(const struct js_clustered *c)
 static void caught_up(struct js_clustered *c)
 {
     if (!c->settled)
-        js_stored_compare_logs(c);
+        js_stored_find_unassigned_raft_logs(c);
     /* After an earlier failure, `recover` settles the table instead. */
     if (!c->failed && !meta_engine_settle(c->table))
         js_clustered_out_of_memory(c);

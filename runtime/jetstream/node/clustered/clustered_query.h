@@ -30,8 +30,8 @@ struct js_task *js_clustered_query_free(struct clustered_query *);
  * four seconds, or at once if all peers of the asset are offline. It fails with "not found" soon after a
  * delete. */
 void js_clustered_query(struct js_clustered *, struct js_task *);
-/* Completes a committed pause when the consumer's leader reports it. The client gets no reply if that takes
- * four seconds. */
+/* Replies to a committed pause request once the consumer's leader confirms the pause. The client gets no
+ * reply if that takes four seconds. */
 void js_clustered_await_pause(struct js_clustered *, struct js_task *);
 /* Sends one query, without a timeout or a retry. Its replies go to js_clustered_on_reply. */
 void js_clustered_send_query(struct js_clustered *, const char token[CLUSTERED_TOKEN],

@@ -394,17 +394,17 @@ void js_clustered_resume_restore(struct js_clustered *c, const struct asset_stre
     send_all_requests(c);
 }
 
-bool js_clustered_is_unrestored(const struct js_clustered *c, const struct stream_assignment *s)
+bool js_clustered_is_restore_incomplete(const struct js_clustered *c, const struct stream_assignment *s)
 {
     return names_get(&c->restored->unrestored, s->group.name) != NULL;
 }
 
-void js_clustered_keep_unrestored(struct js_account *a, slice stream, int64_t created)
+void js_clustered_keep_unrestored_offline(struct js_account *a, slice stream, int64_t created)
 {
     struct js_clustered *c = a->node->clustered;
     const struct asset_stream *s = c->ended ? NULL : meta_engine_stream(c->table, a->account->name, stream);
     if (s == NULL || s->now == NULL || js_time_ns(s->now->created) != created ||
-        js_clustered_is_unrestored(c, s->now))
+        js_clustered_is_restore_incomplete(c, s->now))
         return;
     slice group = s->now->group.name;
     char *name = must_malloc(group.len + 1);

@@ -18,8 +18,8 @@
 struct clustered_restored {
     struct clustered_restored_consumer *consumers; /* The list of restored consumers that the table lacks. */
     struct net_timer timer;
-    /* The Raft group names of the streams that js_clustered_keep_unrestored keeps offline. Each value is the
-     * allocated name. */
+    /* The Raft group names of the streams that js_clustered_keep_unrestored_offline keeps offline. Each value
+     * is the allocated name. */
     struct names unrestored;
 };
 
@@ -37,8 +37,8 @@ bool js_clustered_restore_intercepts(struct js_clustered *, const struct meta_ch
 void js_clustered_resume_restore(struct js_clustered *, const struct asset_stream *);
 /* Keeps the replicated stream with that creation time offline, because no replica has its backup. It is not
  * deleted, because this volume may be a snapshot from before the end of the restore. */
-void js_clustered_keep_unrestored(struct js_account *, slice stream, int64_t created);
-bool js_clustered_is_unrestored(const struct js_clustered *, const struct stream_assignment *);
+void js_clustered_keep_unrestored_offline(struct js_account *, slice stream, int64_t created);
+bool js_clustered_is_restore_incomplete(const struct js_clustered *, const struct stream_assignment *);
 /* Call it when the stream or restore with that creation time has left this server. A later turn runs the
  * assignment that has waited for the name, if the table has one. */
 void js_clustered_name_freed(struct js_account *, slice stream, int64_t created);

@@ -168,7 +168,7 @@ static bool run_asset(struct js_clustered *c, const struct meta_change *m, bool 
         forget_stream(c, m);
     switch (v.action) {
     case COPY_RUN:
-        /* The replica gets an empty directory, which a start must not mistake for the restored one. */
+        /* The replica's directory starts empty, so mark it: a later start must not take it for restored. */
         if (of_stream && runs && e.is_replicated && copy_lacks_backup(&e)) {
             js_stored_set_mark(c, m->stream, MARK_RECEIVING, true);
             js_stored_sync_marks(c);
@@ -237,7 +237,7 @@ static bool make_room_for_consumer(struct js_clustered *c, const struct meta_cha
         js_node_hosted(c->node, m->account, stream) == NULL)
         return true;
     const struct catalog_stream *s = js_node_listed(c->node, m->account, stream);
-    struct catalog_consumer *surplus = s == NULL ? NULL : catalog_surplus_consumer(s);
+    struct catalog_consumer *surplus = s == NULL ? NULL : catalog_find_consumer_over_limit(s);
     if (surplus == NULL)
         return true;
     log_limited_key(

@@ -106,8 +106,8 @@ static uint64_t bytes_of(struct js_clustered *c, const struct js_account *a, sli
     return h != NULL && (hosted_stream_leads(h) || here > reported) ? here : reported;
 }
 
-bool js_sizes_fit_replicas(struct js_clustered *c, const struct catalog_stream *s,
-                           const struct stream_config *next)
+bool js_sizes_has_quota_for_replicas(struct js_clustered *c, const struct catalog_stream *s,
+                                     const struct stream_config *next)
 {
     const struct js_account *a = js_account_find(c->node, s->account->name);
     const unsigned from = usage_tier(s->config.num_replicas), to = usage_tier(next->num_replicas);
@@ -127,7 +127,7 @@ bool js_sizes_fit_replicas(struct js_clustered *c, const struct catalog_stream *
     }
     if (next->max_bytes > 0 && (uint64_t)next->max_bytes < bytes)
         bytes = (uint64_t)next->max_bytes;
-    return account_usage_fits_replicas(&a->usage, from, to, next->storage, bytes, assigned);
+    return account_usage_allows_replica_change(&a->usage, from, to, next->storage, bytes, assigned);
 }
 
 void js_sizes_round(struct js_clustered *c)

@@ -21,7 +21,7 @@ struct clustered_stored {
     bool current;
     bool reviewed;            /* The first review_all has ended. */
     bool had_log;             /* the meta group had files at the start */
-    bool has_unknown_log;     /* see js_stored_has_unknown_log */
+    bool has_unknown_log;     /* see js_stored_has_unassigned_raft_log */
     struct files_list groups; /* the Raft groups that had directories at the start */
     /* The entries of `groups` that no assignment has named. They are kept until the table is current. */
     struct names unnamed;
@@ -85,7 +85,7 @@ static bool has_stored_log(const struct clustered_stored *d, const struct asset_
     return group_has_log(g) && names_get(&d->unnamed, g->name) != NULL;
 }
 
-void js_stored_compare_logs(struct js_clustered *c)
+void js_stored_find_unassigned_raft_logs(struct js_clustered *c)
 {
     struct clustered_stored *d = c->stored;
     size_t stored = 0, assigned = 0;
@@ -103,7 +103,7 @@ void js_stored_compare_logs(struct js_clustered *c)
     d->has_unknown_log = assigned < stored;
 }
 
-bool js_stored_has_unknown_log(const struct js_clustered *c)
+bool js_stored_has_unassigned_raft_log(const struct js_clustered *c)
 {
     return c->stored->has_unknown_log;
 }

@@ -39,12 +39,12 @@ void js_stored_sync_marks(const struct js_clustered *);
 void js_stored_review_later(struct js_clustered *);
 /* Returns whether the meta group had files at the start. */
 bool js_stored_had_log(const struct js_clustered *);
-/* Compares the stored Raft logs with the table. Call it when the table has this server's own meta log, and
- * before its changes are reported. */
-void js_stored_compare_logs(struct js_clustered *);
-/* Returns whether js_stored_compare_logs has found a log that the table does not assign. A power cut can set
- * the table back, so any stream or consumer may have joined that group already. */
-bool js_stored_has_unknown_log(const struct js_clustered *);
+/* Compares the stored Raft logs with the assignments. Call it after this server has replayed its own meta
+ * log, and before the resulting changes are reported. */
+void js_stored_find_unassigned_raft_logs(struct js_clustered *);
+/* Returns whether js_stored_find_unassigned_raft_logs has found a Raft log without an assignment. A power cut
+ * can lose recent assignments, so that log may belong to any stream or consumer. */
+bool js_stored_has_unassigned_raft_log(const struct js_clustered *);
 /* Returns whether this server is one of the group's peers, or must keep running it until others have the
  * data. */
 bool js_clustered_runs_here(const struct js_clustered *, const struct asset_group *);

@@ -176,7 +176,7 @@ void js_clustered_server_removed(struct js_clustered *c, raft_id id, bool was_cu
         raft_id_text(id, text);
         bool gives_up = t != NULL && id == c->removal->server && t->replace.gives_up_copies;
         int64_t now = js_node_wall(c->node);
-        if (gives_up ? !meta_lead_give_up_server(c->lead, slice_str(text), now, &why)
+        if (gives_up ? !meta_lead_abandon_server_data(c->lead, slice_str(text), now, &why)
                      : !meta_lead_leave_server(c->lead, slice_str(text), false, now, &why))
             log_err(c->node->options.log, "JetStream cluster leader: %s", why.text);
         why.error = JS_OK;

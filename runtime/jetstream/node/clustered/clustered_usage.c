@@ -117,8 +117,8 @@ static bool is_due_again(struct js_account *a)
                                                account_usage_local(&a->usage, USAGE_ALL, STORE_MEMORY) > 0));
 }
 
-/* Returns whether the account's first report would lack streams that are still opening. The other servers
- * would take their bytes for free. */
+/* Returns whether the account's first usage report would omit streams that are still opening. The other
+ * servers would treat those bytes as unused quota. */
 static bool is_opening(const struct js_clustered *c, const struct js_account *a)
 {
     static const uint8_t nothing[USAGE_REPORT_MAX];
@@ -184,7 +184,7 @@ static void begin_round(struct js_clustered *c, struct js_account *a, bool limit
     size_t led = 0;
     for (size_t i = 0; i < a->streams.count; i++)
         led += hosted_stream_leads(a->streams.items[i].value);
-    account_usage_begin_round(&a->usage, m == NULL ? 0 : members_of(c).peers.count);
+    account_usage_begin_report_interval(&a->usage, m == NULL ? 0 : members_of(c).peers.count);
     atomic_store(&a->usage.alone_at, m != NULL && led >= m->streams.count ? changes + 1 : 0);
     if (!atomic_exchange(&a->usage.has_paused, false))
         return;

@@ -106,12 +106,12 @@ static void add_assignment(const struct js_clustered *c, const struct stream_ass
     e->founds_group = s->group.store != STORE_MEMORY && group_founder(&s->group, slice_str(c->self));
     e->holder = js_holder_accepts_loss(c, s) ? COPY_SHARED : js_holder_of(c, s);
     e->backup = backup_of(c, s, false);
-    e->is_unrestored = js_clustered_is_unrestored(c, s);
+    e->is_unrestored = js_clustered_is_restore_incomplete(c, s);
 }
 
 /* Returns whether the directory still belongs to the stream that a restore has replaced. */
-static bool is_of_replaced_stream(const struct js_clustered *c, slice account,
-                                  const struct stream_assignment *s)
+static bool is_directory_of_replaced_stream(const struct js_clustered *c, slice account,
+                                            const struct stream_assignment *s)
 {
     const struct js_account *a = js_account_find(c->node, account);
     const int64_t stored =
@@ -131,7 +131,7 @@ struct copy_evidence js_copy_of_assignment(const struct js_clustered *c, slice a
     if (e.state == COPY_ABSENT || e.backup == COPY_BACKUP_WAS_DUE)
         e.has_directory = js_copy_find_directory(c, account, s->config.name);
     if (e.backup == COPY_BACKUP_WAS_DUE && e.has_directory == COPY_YES &&
-        is_of_replaced_stream(c, account, s))
+        is_directory_of_replaced_stream(c, account, s))
         e.has_directory = COPY_NO;
     return e;
 }
@@ -250,9 +250,9 @@ static bool retention_rules_differ(const struct stream_config *a, const struct s
            js_metadata_settings_digest(&a->metadata) != js_metadata_settings_digest(&b->metadata);
 }
 
-/* Returns whether the stored consumers differ from those in the table. A consumer that the table lacks counts
- * only where the stream would drop that consumer's messages: by interest, or by a max_age that spares its
- * jobs. A replicated consumer compares its rules with those in its own log (config_watch.c). */
+/* Returns whether the stored consumers differ from the assigned ones. An unassigned consumer counts only if
+ * the stream keeps messages for it, by interest retention or by delaying max_age. A replicated consumer
+ * compares its configuration with its own log instead (config_watch.c). */
 static enum copy_fact stored_consumers_differ(const struct js_clustered *c, const struct found_stream *s)
 {
     struct js_account *a = js_account_find(c->node, s->copy->name.account);
@@ -262,7 +262,7 @@ static enum copy_fact stored_consumers_differ(const struct js_clustered *c, cons
     struct stored_account stored = js_stored(a);
     stored.unreadable = &unreadable;
     bool keeps_for_consumers = s->config.retention == RETENTION_INTEREST ||
-                               (s->config.max_age > 0 && stream_expiry_waits(&s->config));
+                               (s->config.max_age > 0 && stream_max_age_awaits_dead_letters(&s->config));
     struct found_consumer *all = stored_read_consumers(stored, s->copy->name.stream);
     for (const struct found_consumer *f = all; f != NULL && !found; f = f->next) {
         const struct consumer_assignment *k = meta_engine_consumer(s->known, f->name);
@@ -275,14 +275,14 @@ static enum copy_fact stored_consumers_differ(const struct js_clustered *c, cons
     return !found && unreadable ? COPY_UNKNOWN : fact_of(found);
 }
 
-/* Returns whether the stored stream or its consumers differ from the table. A stream whose assignment was
- * just updated counts as different too, because only the review of all streams starts a waiting stream
- * together with its consumers. So does every stream beside an unknown Raft log, which may be its own: the
- * stream would take messages past that log, and lose them when it returns to the group. */
+/* Returns whether the stored stream or its consumers differ from their assignments. Two more cases count as
+ * different. One is a just updated assignment, because only the review of all streams starts a waiting stream
+ * with its consumers. The other is an unassigned Raft log on the disk: if that is the stream's own, the
+ * stream would lose the messages that it stores before it rejoins the group. */
 static enum copy_fact differs_from_table(const struct js_clustered *c, const struct found_stream *s)
 {
     const struct stream_assignment *a = s->known->now;
-    if (is_assignment_of_stored(s->copy->old, s) || js_stored_has_unknown_log(c) ||
+    if (is_assignment_of_stored(s->copy->old, s) || js_stored_has_unassigned_raft_log(c) ||
         (!group_has_log(&a->group) && retention_rules_differ(&s->config, &a->config)))
         return COPY_YES;
     return stored_consumers_differ(c, s);

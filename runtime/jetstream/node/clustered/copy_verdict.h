@@ -97,7 +97,7 @@ enum copy_backup {
     COPY_NO_BACKUP,
     COPY_BACKUP_EXPECTED,
     COPY_BACKUP_POSSIBLE, /* The assignment is older than this process, so only the marks show a restore. */
-    /* This server and volume were to receive the backup, and would have a mark file after the restore. */
+    /* This volume was to receive the backup, so a finished restore would have left a mark file on it. */
     COPY_BACKUP_WAS_DUE,
 };
 

@@ -8,7 +8,7 @@ static raft_id stream_leader(const struct consumer_replica *r)
     return g != NULL ? js_group_state(g).leader : 0;
 }
 
-bool beside_leader_is_busy_there(const struct consumer_replica *r)
+bool beside_leader_is_busy_and_colocated(const struct consumer_replica *r)
 {
     return consumer_store_state(r->instance.state)->delivered_at > js_shard_wall(r->shard) - BUSY_FOR &&
            stream_leader(r) != 0 && consumer_replica_leader(r) == stream_leader(r);
@@ -27,11 +27,11 @@ static bool can_hand_over(const struct group_member *m, raft_id to)
            js_peer_can_serve(js_node_peer(m->node, to), JS_NO_STREAM) && !group_member_is_catching_up(m, to);
 }
 
-void beside_leader_turn(struct consumer_replica *r)
+void beside_leader_move_consumer_if_due(struct consumer_replica *r)
 {
-    /* Only a follower that leads the stream waits for the commits of acks, to remove their messages. */
-    group_member_announce_late(&r->member,
-                               !consumer_replica_is_follower(r) && hosted_stream_leads(r->member.stream));
+    /* Commits may be announced late unless the stream's leader, which waits for them, is a follower here. */
+    group_member_allow_late_commit_notice(&r->member, !consumer_replica_is_follower(r) &&
+                                                          hosted_stream_leads(r->member.stream));
     const uint64_t delivered = consumer_store_state(r->instance.state)->delivered.consumer;
     if (consumer_replica_is_follower(r) || delivered < r->checked_at_delivery)
         r->checked_at_delivery = delivered;
@@ -47,7 +47,7 @@ void beside_leader_turn(struct consumer_replica *r)
     unsigned settled = 0;
     for (const struct consumer_replica *other = m->stream->consumers.replicas;
          other != NULL && settled < BESIDE_MAX; other = other->next)
-        settled += beside_leader_is_busy_there(other);
+        settled += beside_leader_is_busy_and_colocated(other);
     if (settled < BESIDE_MAX)
         (void)handover_begin(&m->handover,
                              to); /* If this member has just lost its leadership, nothing has to move. */

@@ -16,10 +16,10 @@
 
 enum { BESIDE_DELIVERIES = 256, BESIDE_MAX = 4 };
 
-/* Begins a handover if one is due, and lets a leader beside the stream's announce its commits late. Call it
- * after each turn of the replica. */
-void beside_leader_turn(struct consumer_replica *);
+/* Call it after each turn of the replica. Begins a handover to the stream's leader if one is due. If this
+ * server leads both, the consumer may announce its commits late. */
+void beside_leader_move_consumer_if_due(struct consumer_replica *);
 /* Returns whether the consumer has delivered lately, and is led by the server that leads its stream. */
-bool beside_leader_is_busy_there(const struct consumer_replica *);
+bool beside_leader_is_busy_and_colocated(const struct consumer_replica *);
 
 #endif

@@ -18,7 +18,7 @@ struct confirmation {
     void (*fn)(void *ctx, enum store_rc);
     void *ctx;
     struct confirmation *next_removal, **at_removal; /* in h->consumers.awaiting_removal */
-    /* In h->consumers.awaiting_log: the acknowledged message, and when the wait for its removal ends. */
+    /* While in h->consumers.awaiting_log: the acked message, and the deadline for its removal. */
     uint64_t seq;
     int64_t deadline;
     slice consumer, to, payload;

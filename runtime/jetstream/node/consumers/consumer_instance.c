@@ -111,8 +111,8 @@ bool consumer_instance_open(struct consumer_instance *c, struct hosted_stream *s
     struct consumer_store_options o;
     if (!make_options(s, name, config, &o, dir))
         return js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", "path too long");
-    if (o.host != NULL && root_path_is_other_spelling(&s->shard->node->root,
-                                                      &(struct asset_name){s->account->name, o.stream, name}))
+    if (o.host != NULL && root_has_case_or_unicode_collision(
+                              &s->shard->node->root, &(struct asset_name){s->account->name, o.stream, name}))
         return js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", ROOT_TWIN_TEXT);
     enum store_rc rc = open_store(&o, config, created, &c->state, reason);
     if (rc == STORE_BAD_STATE && c->logged && o.host != NULL && files_path(path, dir, STATE_FILE) &&

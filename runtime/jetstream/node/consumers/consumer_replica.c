@@ -281,7 +281,7 @@ static void run_turn(struct net_task *task, struct net_loop *l)
         js_shard_arm(r->shard, &r->timer,
                      waits ? js_shard_now(r->shard) + CONFIG_POLL : consumer_group_deadline(r->engine),
                      consumer_replica_wake, r);
-        beside_leader_turn(r);
+        beside_leader_move_consumer_if_due(r);
         handover_wake(&r->member.handover);
         if (r->shard->checked)
             check_role(r);

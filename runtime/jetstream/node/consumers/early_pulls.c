@@ -24,7 +24,7 @@ static struct imported_pull **slot_of(const struct early_pulls *e, slice subject
     return &e->imported[hash_bytes(subject, 0) % IMPORTED_PULLS];
 }
 
-bool js_importing_worker_has_left(const struct hosted_consumer *c, slice subject)
+bool js_imported_pull_client_has_left(const struct hosted_consumer *c, slice subject)
 {
     struct imported_pull *p = c->early.imported == NULL ? NULL : *slot_of(&c->early, subject);
     if (p == NULL || !slice_eq(p->subject, subject))
@@ -37,7 +37,7 @@ bool js_importing_worker_has_left(const struct hosted_consumer *c, slice subject
 }
 
 /* A request from a leaf connection is ignored, because its account name has another meaning here. */
-void js_note_importing_worker(struct hosted_consumer *c, const struct internal_msg *l)
+void js_record_imported_pull_client(struct hosted_consumer *c, const struct internal_msg *l)
 {
     struct client_info info;
     uint8_t room[CLIENT_INFO_ROOM];
@@ -56,7 +56,7 @@ void js_note_importing_worker(struct hosted_consumer *c, const struct internal_m
     p->reply = bytes_keep(&text, info.reply);
     free(*slot);
     *slot = p;
-    (void)js_importing_worker_has_left(c, l->reply); /* This only updates was_seen. */
+    (void)js_imported_pull_client_has_left(c, l->reply); /* This only updates was_seen. */
 }
 
 bool js_reply_has_interest(const struct hosted_consumer *c, slice subject)
@@ -65,7 +65,7 @@ bool js_reply_has_interest(const struct hosted_consumer *c, slice subject)
     struct account *a = c->stream->account;
     struct delivery *d = c->stream->shard->delivery;
     if (import_is_abandoned(d, a, subject) || api_guard_reaches_api(d, a, subject) ||
-        js_importing_worker_has_left(c, subject))
+        js_imported_pull_client_has_left(c, subject))
         return false;
     return sublist_has_interest(a->sublist, subject, d->scratch) ||
            reply_map_find(d, &from, a, subject).len > 0;
@@ -89,7 +89,7 @@ static bool serve_if_due(void *ctx, struct held_request *p)
     struct hosted_consumer *c = ctx;
     const struct js_shard *s = c->stream->shard;
     const struct internal_msg *m = &p->msg;
-    const struct consumer_request r = hosted_consumer_request(c, m);
+    const struct consumer_request r = hosted_consumer_request_from_msg(c, m);
     if (s->loop->now < m->came + GRACE && !js_reply_has_interest(c, m->reply))
         return false;
     consumer_pull(c->engine, &r, js_shard_now(s));
@@ -125,7 +125,7 @@ void early_pulls_release(void *hosted_consumer)
 bool early_pulls_hold(struct hosted_consumer *c, const struct internal_msg *l)
 {
     struct early_pulls *e = &c->early;
-    js_note_importing_worker(c, l);
+    js_record_imported_pull_client(c, l);
     if (l->reply.len == 0 || !may_have_overtaken(c->stream, l->from) || js_reply_has_interest(c, l->reply))
         return false;
     struct held_request *p = held_add(&e->queue, &e->budget, HELD_EARLY_PULLS, sizeof *p, l);

@@ -91,7 +91,8 @@ static enum consumer_verdict retry_soon(struct hosted_consumer *c)
     return CONSUMER_BACKPRESSURE;
 }
 
-static enum consumer_verdict survey_receivers(void *ctx, const struct consumer_message *m, uint64_t since)
+static enum consumer_verdict check_receiver_deny_lists(void *ctx, const struct consumer_message *m,
+                                                       uint64_t since)
 {
     static const struct origin from = {.from = FROM_INTERNAL};
     struct hosted_consumer *c = ctx;
@@ -100,13 +101,13 @@ static enum consumer_verdict survey_receivers(void *ctx, const struct consumer_m
         atomic_fetch_add_explicit(&c->stream->account->cells[d->slot].withheld, 1, memory_order_relaxed);
         return CONSUMER_FORBIDDEN;
     }
-    if (!receivers_may_deny(d))
+    if (!receivers_may_have_deny_lists(d))
         return CONSUMER_TAKEN;
     struct survey s = {.stored = m->subject, .seq = m->seq, .since = since};
     receivers_survey(d, &from, c->stream->account, m->to, &s);
     if (survey_is_pending(&s))
         return retry_soon(c);
-    /* A denied worker's pull can outlast it, so a message without any receiver is not sent either. */
+    /* A denied worker may have left its pull behind, so a message without receivers is not sent either. */
     return s.takes ? CONSUMER_TAKEN : s.denies ? CONSUMER_FORBIDDEN : CONSUMER_NO_INTEREST;
 }
 
@@ -122,7 +123,7 @@ static enum consumer_verdict deliver(void *ctx, const struct consumer_message *m
                                     .may_retry = true};
     assert(!s->loop->env->one_thread || consumer_config(c->engine)->deliver_subject.len == 0 ||
            consumer_has_effect(consumer_config(c->engine), EFFECT_DELIVER, m->to));
-    if (js_importing_worker_has_left(c, m->to))
+    if (js_imported_pull_client_has_left(c, m->to))
         return CONSUMER_NO_INTEREST;
     s->delivery->denied_shown = false;
     switch (js_shard_send(s, c->stream->account, &out)) {
@@ -397,7 +398,7 @@ static void on_replica_checked(struct hosted_stream *h, const struct stream_mess
 {
     const struct hosted_consumer *c = hosted_consumer_find(h, m->subject);
     if (c != NULL)
-        consumer_replica_checked(c->engine, (int64_t)get_u64(m->data.ptr));
+        consumer_on_replica_current(c->engine, (int64_t)get_u64(m->data.ptr));
 }
 
 static bool check_replica(void *ctx, int64_t ticket)
@@ -422,8 +423,8 @@ static void on_inactive(void *ctx)
                          consumer_created(c->engine));
 }
 
-/* Returns the limit for a max_ack_pending of -1. The configuration keeps the -1 that its program has set. */
-static int64_t ack_limit(void *ctx, const struct consumer_config *config)
+/* Returns the limit that applies if max_ack_pending is -1. The configuration keeps the client's -1. */
+static int64_t limit_for_unset_max_ack_pending(void *ctx, const struct consumer_config *config)
 {
     const struct hosted_stream *h = ((const struct hosted_consumer *)ctx)->stream;
     const struct stream_config *stream = stream_config(h->engine);
@@ -438,7 +439,7 @@ static int64_t ack_limit(void *ctx, const struct consumer_config *config)
 }
 
 static const struct consumer_sink sink = {.deliver = deliver,
-                                          .survey = survey_receivers,
+                                          .survey = check_receiver_deny_lists,
                                           .answer = answer,
                                           .confirm = confirm,
                                           .interest = interest,
@@ -450,7 +451,7 @@ static const struct consumer_sink sink = {.deliver = deliver,
                                           .postpone = postpone,
                                           .check_replica = check_replica,
                                           .log = log_line,
-                                          .ack_limit = ack_limit,
+                                          .ack_limit = limit_for_unset_max_ack_pending,
                                           .dead_letter = dead_letter};
 
 /* ---- incoming messages ---- */
@@ -479,8 +480,9 @@ bool hosted_consumer_describe(const struct hosted_consumer *c, bool as_created, 
         js_metadata_get(&config->metadata, "_nats.mirror.stream").len > 0)
         codec_json_put_string(&w, "midge_cluster", site); /* sourcing_mirror_service reads this field. */
     if (feeds_copy && as_created && js_metadata_get(&config->metadata, "_nats.src.stream").len > 0) {
-        stream_runs_write(c->stream->engine, &w);
-        stream_marks_write(c->stream->engine, js_metadata_get(&config->metadata, MARK_KEY), &w);
+        stream_write_server_runs(c->stream->engine, &w);
+        stream_record_and_write_rollback_markers(c->stream->engine,
+                                                 js_metadata_get(&config->metadata, MARK_KEY), &w);
     }
     codec_json_object_end(&w);
     return codec_out_ok(info);
@@ -560,7 +562,7 @@ static bool reset(struct hosted_consumer *c, const struct consumer_request *r, i
     if (r->reply.len == 0)
         return true;
     bool valid = js_reset_read(r->data, &seq, &why) &&
-                 (stream_settle_removals(c->stream->engine, now) ||
+                 (stream_block_until_removals_durable(c->stream->engine, now) ||
                   js_fail_text(&why, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(STORE_WRITE_FAILED)));
     stream_report_removals(c->stream->engine, now);
     if (valid && stream_tier_can_download(c->stream->engine) && consumer_reset_waits(c->engine, seq))
@@ -578,7 +580,8 @@ static bool reset(struct hosted_consumer *c, const struct consumer_request *r, i
     return true;
 }
 
-struct consumer_request hosted_consumer_request(const struct hosted_consumer *c, const struct internal_msg *l)
+struct consumer_request hosted_consumer_request_from_msg(const struct hosted_consumer *c,
+                                                         const struct internal_msg *l)
 {
     struct consumer_request r = {.subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
     if (l->reply.len > 0 && l->from == FROM_CLIENT) {
@@ -590,7 +593,7 @@ struct consumer_request hosted_consumer_request(const struct hosted_consumer *c,
 
 bool hosted_consumer_serve(struct hosted_consumer *c, const struct internal_msg *l)
 {
-    const struct consumer_request r = hosted_consumer_request(c, l);
+    const struct consumer_request r = hosted_consumer_request_from_msg(c, l);
     if (c->state == HOSTED_CONSUMER_CLOSED || c->state == HOSTED_CONSUMER_RETIRED)
         return true;
     if (c->state == HOSTED_CONSUMER_STARTING || !stream_ready(c->stream->engine))
@@ -598,7 +601,7 @@ bool hosted_consumer_serve(struct hosted_consumer *c, const struct internal_msg 
     if (l->tag == TAG_PULL && early_pulls_hold(c, l))
         return true;
     if ((l->tag == TAG_ACK || l->tag == TAG_ACK_V2) && targets_ack_is_pull(l->data))
-        js_note_importing_worker(c, l);
+        js_record_imported_pull_client(c, l);
     int64_t now = now_of(c);
     if (l->tag == TAG_RESET)
         return reset(c, &r, now);

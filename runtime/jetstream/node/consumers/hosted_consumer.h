@@ -92,9 +92,9 @@ struct early_pulls {
 /* Returns whether a message on the subject would reach a subscriber, also by a gateway's reply mapping. */
 bool js_reply_has_interest(const struct hosted_consumer *, slice subject);
 /* Remembers the worker's reply subject, if the request is a pull or +NXT that another server has imported. */
-void js_note_importing_worker(struct hosted_consumer *, const struct internal_msg *);
+void js_record_imported_pull_client(struct hosted_consumer *, const struct internal_msg *);
 /* Returns whether the subject is the reply of an imported pull whose worker has left. */
-bool js_importing_worker_has_left(const struct hosted_consumer *, slice subject);
+bool js_imported_pull_client_has_left(const struct hosted_consumer *, slice subject);
 /* Returns true if it has copied the request, and gives it to the consumer later. */
 bool early_pulls_hold(struct hosted_consumer *, const struct internal_msg *);
 /* Gives the consumer the requests that have interest now, or are overdue. */
@@ -125,7 +125,7 @@ struct hosted_consumer {
     struct net_task run;
     bool run_queued;
     /* Scans for problems may skip the consumer (view_streams.c). `target_initial` is then the first byte of
-     * its deliver subject, or 0 if it has none or that is an inbox. */
+     * the deliver subject, or 0 for a pull consumer or an inbox. */
     bool is_calm;
     uint8_t target_initial;
     enum hosted_consumer_state state;
@@ -191,7 +191,8 @@ void hosted_consumers_advise_deleted(const struct hosted_stream *);
 /* Serves a request that a handover has held. Returns false if it has to be offered again. */
 bool hosted_consumer_serve(struct hosted_consumer *, const struct internal_msg *);
 /* Returns the request as the engine takes it. It points into the message. */
-struct consumer_request hosted_consumer_request(const struct hosted_consumer *, const struct internal_msg *);
+struct consumer_request hosted_consumer_request_from_msg(const struct hosted_consumer *,
+                                                         const struct internal_msg *);
 /* Tells the consumer's readers that this server stops. */
 void hosted_consumer_announce_shutdown(struct hosted_consumer *);
 /* If the consumer feeds a mirror or source, and this server does not lead its stream, makes the mirror or

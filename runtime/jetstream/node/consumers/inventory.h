@@ -8,11 +8,11 @@
 
 #include "jetstream/node/hosted/hosted_stream.h"
 
-/* Adds the running consumer of that name, if it is a durable one whose files are durable. */
-void hosted_inventory_add(const struct hosted_stream *, slice consumer);
+/* Adds the running consumer of that name, if it is durable and its files are synced. */
+void hosted_inventory_add_consumer(const struct hosted_stream *, slice consumer);
 /* Removes a consumer. Call it before its files are deleted. */
-void hosted_inventory_remove(const struct hosted_stream *, slice consumer);
+void hosted_inventory_remove_consumer(const struct hosted_stream *, slice consumer);
 /* Removes all consumers of a stream that is deleted or, with `is_restored`, replaced by a backup. */
-void hosted_inventory_clear(const struct hosted_stream *, bool is_restored);
+void hosted_inventory_clear_consumers(const struct hosted_stream *, bool is_restored);
 
 #endif

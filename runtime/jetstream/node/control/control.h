@@ -86,8 +86,8 @@ bool hosted_stream_open(struct hosted_stream *, const struct stream_config *, in
 /* Closes the stream with its consumers and replica, and fails its running tasks. `destroy` also deletes the
  * files. Returns the store's result. Does nothing to a stream without an engine. */
 enum store_rc hosted_stream_close(struct hosted_stream *, bool destroy);
-/* Does the first half of hosted_stream_close for a shard that stops, and submits the store's last writes
- * without waiting for them. All streams then share their fsyncs. That call must follow in the same turn. */
+/* Does the first half of hosted_stream_close when a shard stops: it submits the store's last writes without
+ * waiting, so that all streams share their fsyncs. Call hosted_stream_close in the same turn. */
 void hosted_stream_begin_stop(struct hosted_stream *);
 /* Frees a NEW or CLOSED stream once no loop can see it. The API loop must have dropped its name before, and
  * may itself release a stream that it has never posted to the shard. */
@@ -144,9 +144,9 @@ void js_shard_stop(struct js_shard *);
 /* Maintains the stream's store in the next turns, in rotation with the others, until it has no backlog. */
 void js_shard_queue_upkeep(struct js_shard *, struct hosted_stream *);
 /* Makes the shard's next tick visit an open stream, whose store may have changed. */
-void js_shard_watch(struct hosted_stream *);
+void js_shard_schedule_stream_upkeep(struct hosted_stream *);
 /* Ends the ticks' visits of a closed stream, and takes its subject index out of the memory budget. */
-void js_shard_unwatch(struct hosted_stream *);
+void js_shard_cancel_stream_upkeep(struct hosted_stream *);
 
 /* ==== task.c: runs the tasks of the JetStream API (api/api.h). The tasks of one stream start in order, and
  * each returns as JS_EVENT_RESULT. */

@@ -39,7 +39,7 @@ static bool keep_consumer(struct dormant_stream *d, const struct consumer *c)
     return true;
 }
 
-static bool keep_log(struct dormant_stream *d, const struct group_member *m)
+static bool save_in_memory_raft_log(struct dormant_stream *d, const struct group_member *m)
 {
     return m == NULL || m->group == NULL || !m->config.memory || dormant_put_log(d, m->config.name, m->group);
 }
@@ -47,9 +47,9 @@ static bool keep_log(struct dormant_stream *d, const struct group_member *m)
 /* Copies the in-memory state, except the store, to the record. Returns false on allocation failure. */
 static bool keep_memory_state(struct dormant_stream *d, struct hosted_stream *h)
 {
-    bool ok = keep_log(d, replica_member(h));
+    bool ok = save_in_memory_raft_log(d, replica_member(h));
     for (size_t i = 0; i < h->consumers.members.count; i++)
-        ok = keep_log(d, h->consumers.members.items[i].value) && ok;
+        ok = save_in_memory_raft_log(d, h->consumers.members.items[i].value) && ok;
     for (size_t i = 0; d->node->clustered == NULL && i < h->consumers.hosted.count; i++) {
         const struct hosted_consumer *c = h->consumers.hosted.items[i].value;
         ok = (!has_memory_state(h, consumer_config(c->engine)) || keep_consumer(d, c->engine)) && ok;
@@ -61,7 +61,7 @@ static bool keep_memory_state(struct dormant_stream *d, struct hosted_stream *h)
     return ok;
 }
 
-static struct dormant_stream *new_record(const struct hosted_stream *h)
+static struct dormant_stream *new_dormant_stream(const struct hosted_stream *h)
 {
     struct dormant_stream *d = must_calloc(1, sizeof *d);
     if (!stream_config_copy(&d->config, stream_config(h->engine))) {
@@ -73,13 +73,13 @@ static struct dormant_stream *new_record(const struct hosted_stream *h)
     return d;
 }
 
-enum store_rc js_dormancy_begin(struct js_goal *g)
+enum store_rc js_dormancy_close_keeping_memory(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
     JS_ASSERT_OWNER(h->shard);
     if (hosted_stream_is_open(h) && has_anything_in_memory(h)) {
         js_dormant_free(h->dormant);
-        h->dormant = new_record(h);
+        h->dormant = new_dormant_stream(h);
         if (h->dormant == NULL || !keep_memory_state(h->dormant, h))
             log_err(h->shard->node->options.log,
                     "out of memory: stream '%.*s > %s' loses what it has in memory",
@@ -94,7 +94,7 @@ enum store_rc js_dormancy_begin(struct js_goal *g)
     return rc;
 }
 
-void js_dormancy_end(const struct js_goal *g)
+void js_dormancy_prepare_reopen(const struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
     struct dormant_stream *d = h->dormant;

@@ -7,12 +7,12 @@
 #include "jetstream/node/control/goal.h"
 #include "jetstream/node/hosted/dormant.h"
 
-/* Closes the goal's stream, and gives the goal what the stream had only in memory, if anything. An allocation
- * failure is logged, and loses that part. Returns the result of closing. */
-enum store_rc js_dormancy_begin(struct js_goal *);
+/* Closes the goal's stream, and moves its in-memory state to the goal's `dormant`. An allocation failure is
+ * logged, and loses part of that state. Returns the result of closing. */
+enum store_rc js_dormancy_close_keeping_memory(struct js_goal *);
 /* Call it before the goal's stream opens. It prepares the stream's dormant record for use, or frees the
  * record if the stream has been replaced or has changed its Raft group. */
-void js_dormancy_end(const struct js_goal *);
+void js_dormancy_prepare_reopen(const struct js_goal *);
 /* Frees a dormant record on the loop that owns it. NULL is allowed. */
 void js_dormant_free(struct dormant_stream *);
 /* [API loop] Frees the account's dormant record of that stream, or all its records for an empty name. */

@@ -345,7 +345,7 @@ static void end_stream(struct js_goal *g)
     if (g->want == JS_WANT_SUSPENDED)
         hosted_states_keep(h);
     g->rc = removes           ? remove_asset(g, g->why)
-            : g->goes_dormant ? js_dormancy_begin(g)
+            : g->goes_dormant ? js_dormancy_close_keeping_memory(g)
                               : hosted_stream_close(h, false);
     if (removes)
         confirm_removal(g);
@@ -456,7 +456,7 @@ static void consumer_created_durably(struct net_task *task, struct net_loop *)
         return;
     const struct hosted_consumer *c = hosted_consumer_find(g->stream, g->consumer);
     if (g->rc == STORE_OK || c == NULL || c->replica != NULL || consumer_created(c->engine) != g->created) {
-        hosted_inventory_add(g->stream, g->consumer);
+        hosted_inventory_add_consumer(g->stream, g->consumer);
         finish_goal(g, JS_GOAL_OPENED); /* A later goal may have dealt with the consumer. */
         return;
     }
@@ -548,7 +548,8 @@ static void reconcile_consumer(struct js_goal *g)
         }
         g->rc = remove_asset(g, g->why);
         confirm_removal(g);
-    } else if (h->replica == NULL && !stream_settle_removals(h->engine, js_shard_now(h->shard))) {
+    } else if (h->replica == NULL &&
+               !stream_block_until_removals_durable(h->engine, js_shard_now(h->shard))) {
         /* The consumer's start position must not depend on a removal that a failed write may still undo. */
         g->rc = stream_read_error(h->engine) != STORE_OK ? stream_read_error(h->engine) : STORE_WRITE_FAILED;
         fail_to_save(g, c != NULL ? JS_GOAL_FAILED : JS_GOAL_NOT_OPENED);

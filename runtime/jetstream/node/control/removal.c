@@ -65,7 +65,8 @@ static enum store_rc delete_account(struct js_node *n, slice account)
 static bool path_of(const struct js_node *n, const struct js_removal *r, char path[DISK_PATH_MAX])
 {
     if (r->group.len == 0)
-        return root_asset_path(&n->root, &r->name, path) && !root_path_is_other_spelling(&n->root, &r->name);
+        return root_asset_path(&n->root, &r->name, path) &&
+               !root_has_case_or_unicode_collision(&n->root, &r->name);
     return root_is_name(r->group) && !slice_eq_str(r->group, "_meta_") &&
            root_path(&n->root, path, "%.*s/_js_/%.*s", ROOT_TEXT(n->options.system_account),
                      ROOT_TEXT(r->group));
@@ -90,11 +91,11 @@ static enum store_rc delete_consumer(struct js_node *n, const struct js_removal 
     enum store_rc rc = STORE_OK;
     assert(js_removal_deletes(r->why));
     struct storage_port *port = r->hosted->shard->host.port;
-    storage_plug(port); /* The entry and the directory then go in one group commit. */
+    storage_plug(port); /* Both removals then share one group commit. */
     char path[DISK_PATH_MAX];
     const bool has_failed = hosted_consumer_has_failed(r->hosted, r->name.consumer);
     if (c != NULL || has_failed)
-        hosted_inventory_remove(r->hosted, r->name.consumer);
+        hosted_inventory_remove_consumer(r->hosted, r->name.consumer);
     if (replica != NULL)
         consumer_replica_close(replica, true);
     else if (c != NULL)

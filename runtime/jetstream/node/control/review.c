@@ -4,15 +4,16 @@
 #include "jetstream/node/control/control.h"
 #include "jetstream/raft_groups/balance.h"
 
-/* Returns whether balancing may move this member's leadership. A consumer with a pinned client stays, because
- * the client would lose its pin. So does a busy one beside its stream's leader, which would move back. */
+/* Returns whether balancing may move this member's leadership. A consumer stays if its client would lose a
+ * pin, or if it is busy and on the server that leads its stream, where it would return anyway. */
 static bool may_move(const struct group_member *m)
 {
     if (handover_is_active(&m->handover) || !m->handover.ops->serves(m->handover.ctx))
         return false;
     const struct hosted_consumer *c =
         m->consumer != NULL ? hosted_consumer_find(m->stream, slice_str(m->consumer)) : NULL;
-    return c == NULL || !(consumer_has_pinned_client(c->engine) || beside_leader_is_busy_there(c->replica));
+    return c == NULL ||
+           !(consumer_has_pinned_client(c->engine) || beside_leader_is_busy_and_colocated(c->replica));
 }
 
 static void review(struct group_member *m, const struct js_lag *lag, uint32_t leads[JS_LEAD_KINDS])

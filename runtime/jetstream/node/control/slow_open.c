@@ -143,7 +143,7 @@ bool hosted_stream_slow_open(struct hosted_stream *h, const struct stream_config
         return false;
     /* A cluster, or a recovery from the tier, can create a stream again with the same creation time. */
     if (!takes_long && s->node->clustered == NULL && !stream_wants_tier(c))
-        stream_runs_declare_creation(h->engine);
+        stream_mark_created_in_this_server_run(h->engine);
     f->fn = fn;
     f->ctx = ctx;
     hosted_stream_pause(h);

@@ -121,7 +121,7 @@ static bool may_expire(void *ctx)
 }
 
 /* A single server opens the consumers with their stream, and a cluster member only afterwards. */
-static bool knows_consumers(void *ctx)
+static bool has_loaded_all_consumers(void *ctx)
 {
     const struct hosted_stream *h = ctx;
     return hosted_stream_is_open(h) && h->consumers.prepared.count == 0 &&
@@ -166,7 +166,7 @@ struct stream *hosted_engine_new(struct hosted_stream *h, const struct stream_co
                                         .wake_at = wake_at,
                                         .upkeep = on_upkeep,
                                         .may_expire = may_expire,
-                                        .knows_consumers = knows_consumers,
+                                        .knows_consumers = has_loaded_all_consumers,
                                         .trace = on_trace},
                                .quota = js_quota_of(h),
                                .overdraw = js_quota_overdraw,

@@ -13,8 +13,8 @@
 #include "jetstream/stream/restored.h"
 #include "store/storage_job.h"
 
-/* Removes what a refused creation has left, so that no start finds a stream there. The journal's entry needs
- * no descriptor, and holds even if the files cannot be removed yet. */
+/* Removes the files of a stream whose creation failed, so that no later start finds it. The removal is
+ * journaled, which needs no descriptor and takes effect even if the files cannot be removed yet. */
 static void remove_files_of_refused_stream(const struct js_goal *g)
 {
     BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
@@ -29,7 +29,7 @@ static void remove_files_of_refused_stream(const struct js_goal *g)
 }
 
 /* Returns true if a client of a single server creates a stream, and nothing of value is in its directory. */
-static bool creates_directory(const struct js_goal *g)
+static bool will_create_stream_directory(const struct js_goal *g)
 {
     const struct js_node *n = g->shard->node;
     const char *dir = g->stream->dir;
@@ -77,9 +77,9 @@ static bool subscribe(struct js_goal *g)
     struct hosted_stream *h = g->stream;
     assert(g->step == STREAM_GOAL_SUBSCRIBE && h->engine == NULL);
     const struct asset_name name = {h->account->name, slice_str(h->name), SLICE_EMPTY};
-    if (g->config->storage == STORE_FILE && root_path_is_other_spelling(&g->shard->node->root, &name))
+    if (g->config->storage == STORE_FILE && root_has_case_or_unicode_collision(&g->shard->node->root, &name))
         return js_fail_text(&g->failure, JS_ERR_STREAM_STORE_FAILED, "%s", ROOT_TWIN_TEXT);
-    js_dormancy_end(g);
+    js_dormancy_prepare_reopen(g);
     if (g->replica != NULL) {
         h->replica = replica_new(h, g->replica, &stream_handover_ops);
         if (h->replica == NULL)
@@ -117,7 +117,7 @@ struct copy_listing {
     struct byte_buf *names;
 };
 
-static void list_consumers_of(void *ctx, const struct stream_config *copy)
+static void list_consumers_used_by_mirror(void *ctx, const struct stream_config *copy)
 {
     const struct copy_listing *l = ctx;
     const struct hosted_stream *h = l->origin;
@@ -128,7 +128,7 @@ static void list_consumers_of(void *ctx, const struct stream_config *copy)
 static void list_consumers_of_mirrors(void *stream, struct byte_buf *names)
 {
     const struct hosted_stream *h = stream;
-    catalog_each_stream_with_origins(h->shard->node->meta, h->account->name, list_consumers_of,
+    catalog_each_stream_with_origins(h->shard->node->meta, h->account->name, list_consumers_used_by_mirror,
                                      &(struct copy_listing){h, names});
 }
 
@@ -172,7 +172,7 @@ bool stream_goal_reach(struct js_goal *g)
     if (ok && g->step == STREAM_GOAL_STORE) {
         bool refills = g->restored != NULL && g->config->storage != STORE_FILE;
         g->step = STREAM_GOAL_OPEN;
-        g->creates_directory = creates_directory(g);
+        g->creates_directory = will_create_stream_directory(g);
         if (refills ? js_refill_begin(h, g->config, on_store, g, &g->failure)
                     : hosted_stream_slow_open(h, g->config, g->created, on_store, g))
             return true;

@@ -258,7 +258,7 @@ static void begin_close(struct hosted_stream *h, bool destroy)
         known_streams_remove_later(&h->shard->node->root, h->shard->host.port, h->account->name,
                                    slice_str(h->name), h->shard->node->options.log);
     if (destroy && hosted_stream_is_open(h))
-        hosted_inventory_clear(h, false);
+        hosted_inventory_clear_consumers(h, false);
     while (h->consumers.replicas != NULL)
         consumer_replica_close(h->consumers.replicas, destroy);
     while (h->consumers.hosted.count > 0)
@@ -306,7 +306,7 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     stream_free(h->engine);
     h->engine = NULL;
     hosted_stream_set_state(h, HOSTED_STREAM_CLOSED);
-    js_shard_unwatch(h);
+    js_shard_cancel_stream_upkeep(h);
     js_confirm_close(h);
     js_goals_abandon(h);
     js_task_abandon(h);

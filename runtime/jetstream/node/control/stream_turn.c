@@ -42,21 +42,21 @@ static void reply_for_consumers(const struct hosted_stream *h)
         consumer_replica_reply(r);
 }
 
-static void raise_generation(struct js_account *a, slice, const struct js_args *)
+static void raise_volume_generation(struct js_account *a, slice, const struct js_args *)
 {
-    js_cluster_raise_generation(a->node->cluster, false);
+    js_cluster_raise_volume_generation(a->node->cluster, false);
 }
 
-/* Lets the cluster know that earlier snapshots of this volume lack messages which no other server has. */
-static void note_unreplicated_messages(struct hosted_stream *h)
+/* Raises the volume's generation after an R1 stream has stored messages (raft_groups/generations.c). */
+static void report_unreplicated_writes(struct hosted_stream *h)
 {
     struct js_cluster *cluster = h->shard->node->cluster;
     if (cluster == NULL || h->replica != NULL || h->dir == NULL || !hosted_stream_is_open(h))
         return;
     uint64_t last = hosted_store_state(h).last;
     if (last > h->control->noted_last && js_cluster_note_unreplicated_write(cluster))
-        /* Or else the next tick. */
-        js_call_api(h->js_account, h->name, raise_generation, (struct js_args){0});
+        /* If this call is lost, the next tick does it. */
+        js_call_api(h->js_account, h->name, raise_volume_generation, (struct js_args){0});
     h->control->noted_last = last;
 }
 
@@ -69,7 +69,7 @@ void hosted_stream_run(struct hosted_stream *h)
     }
     int64_t now = js_shard_now(h->shard);
     bool was_ready = stream_ready(h->engine);
-    js_shard_watch(h);
+    js_shard_schedule_stream_upkeep(h);
     for (size_t i = 0; h->has_new_clock && i < h->consumers.hosted.count; i++)
         hosted_consumer_wake(h->consumers.hosted.items[i].value);
     h->has_new_clock = false;
@@ -84,13 +84,13 @@ void hosted_stream_run(struct hosted_stream *h)
         hosted_latency_check(h);
     mqtt_hooks.node.turn(h, now);
     hosted_checkpoint_turn(h, now);
-    note_unreplicated_messages(h);
+    report_unreplicated_writes(h);
     if (hosted_stream_leads(h))
         hosted_source_turn(h, now);
     js_goals_reply(h);
     if (!was_ready && stream_ready(h->engine))
         wake_consumers(h);
-    js_quota_turn(h);
+    js_quota_update_bytes_in_flight(h);
     resume_waiting(h);
     if (h->shard->checked)
         replica_check_role(h);
@@ -111,7 +111,7 @@ void hosted_stream_maintain(struct hosted_stream *h, int64_t now)
     JS_ASSERT_OWNER(h->shard);
     if (!hosted_stream_is_open(h))
         return;
-    js_shard_watch(h);
+    js_shard_schedule_stream_upkeep(h);
     store_drop_lost(stream_store(h->engine));
     stream_forget_accepted_loss(h->engine);
     /* The store logs a failure, and retries. */
@@ -179,7 +179,7 @@ bool hosted_stream_serve(struct hosted_stream *h, const struct internal_msg *l)
     } else if (l->tag == HOSTED_TAG_REDRIVE) {
         if (!hosted_redrive_take(h, &m, now))
             return false;
-    } else if (js_ingest_awaits_commits(h) || js_quota_pauses(h)) {
+    } else if (js_ingest_awaits_commits(h) || js_quota_must_pause_stream(h)) {
         return false;
     } else {
         struct stream_publish p = {.message = m};

@@ -289,7 +289,7 @@ static void answer_consumer_info(struct js_waiter *w, struct hosted_consumer *c)
     if (restarts_sourcing(w->task, consumer_config(c->engine))) {
         int64_t now = now_of(w);
         stream_report_removals(w->stream->engine, now);
-        if (!consumer_reattach(c->engine, now, &w->failure)) {
+        if (!consumer_reset_for_source_reconnect(c->engine, now, &w->failure)) {
             finish_as(w, false);
             return;
         }
@@ -400,9 +400,10 @@ static bool check_store(struct js_waiter *w)
     const struct hosted_consumer *c = kind == JS_CONSUMER_INFO && rc != STORE_OK
                                           ? hosted_consumer_find(w->stream, w->task->consumer)
                                           : NULL;
-    /* After a read error, a replicated stream's consumer keeps valid counts until it has to count again. */
-    const bool counts = kind == JS_CONSUMER_INFO && (stream_config(w->stream->engine)->num_replicas <= 1 ||
-                                                     (c != NULL && consumer_count_has_failed(c->engine)));
+    /* After a read error, a replicated stream's consumer has valid counts until a recount fails. */
+    const bool counts =
+        kind == JS_CONSUMER_INFO && (stream_config(w->stream->engine)->num_replicas <= 1 ||
+                                     (c != NULL && consumer_num_pending_is_unknown(c->engine)));
     return rc == STORE_OK ||
            (kind != JS_STREAM_INFO && !counts && kind != JS_STREAM_SNAPSHOT && kind != JS_MSG_GET) ||
            js_fail_text(&w->failure, JS_ERR_STREAM_GENERAL, "%s", store_rc_text(rc));

@@ -7,8 +7,8 @@
 #include "store/subject_index.h"
 #include "jetstream/node/replica/replica.h"
 
-#define MAINTAINED_MIN 64 /* The streams that one tick maintains in rotation, unless that takes too long. */
-#define ROTATION_TICKS 60 /* The most ticks in which all streams are maintained once. */
+#define MAINTAINED_MIN 64 /* The minimum of streams that a tick maintains, time permitting. */
+#define ROTATION_TICKS 60 /* Every stream is maintained within this many ticks. */
 #define PROBES_MAX     64 /* The most stores that probe the disk in one tick. */
 
 static struct store_status status_of(const struct hosted_stream *h)
@@ -48,7 +48,7 @@ void js_shard_queue_upkeep(struct js_shard *s, struct hosted_stream *h)
         net_arm(s->loop, &s->round, env_mono_ns(s->loop->env) + 1, on_round, s);
 }
 
-static void count_index(struct hosted_stream *h)
+static void charge_subject_index_to_memory_budget(struct hosted_stream *h)
 {
     struct store *store = hosted_stream_is_open(h) ? store_local(stream_store(h->engine)) : NULL;
     const struct subject_index *index = store != NULL ? store->ops->index(store) : NULL;
@@ -58,39 +58,39 @@ static void count_index(struct hosted_stream *h)
     h->control->index_bytes = bytes;
 }
 
-void js_shard_watch(struct hosted_stream *h)
+void js_shard_schedule_stream_upkeep(struct hosted_stream *h)
 {
     if (h->control->watched_link == NULL)
         DLIST_PUSH(&h->shard->watched, h->control, next_watched, watched_link);
 }
 
-void js_shard_unwatch(struct hosted_stream *h)
+void js_shard_cancel_stream_upkeep(struct hosted_stream *h)
 {
     DLIST_UNLINK(h->control, next_watched, watched_link);
-    count_index(h);
+    charge_subject_index_to_memory_budget(h);
 }
 
 /* Lets a store that cannot write probe the disk, so that the health check recovers without a publish. Queues
  * a store that has a backlog, and wakes a tier that has to free the disk. */
-static void visit_store(struct hosted_stream *h, unsigned *probes, int64_t now)
+static void check_store_on_tick(struct hosted_stream *h, unsigned *probes, int64_t now)
 {
     if (status_of(h).failure != STORE_OK && (*probes)++ < PROBES_MAX)
         hosted_stream_maintain(h, now);
     if (!hosted_stream_is_open(h))
         return;
     const struct store_status status = status_of(h);
-    count_index(h);
+    charge_subject_index_to_memory_budget(h);
     if (status.backlog)
         js_shard_queue_upkeep(h->shard, h);
     if (status.backlog || status.failure != STORE_OK || stream_tier(h->engine) != NULL)
-        js_shard_watch(h);
+        js_shard_schedule_stream_upkeep(h);
     stream_tier_watch_disk(h->engine);
     if (h->replica != NULL && replica_lacks_tier(h->replica))
         replica_check_lag(h->replica); /* A leader does not check its lag in its own turns. */
 }
 
-/* A visit may add or remove any stream, so the streams leave their list first. */
-static void visit_watched(struct js_shard *s, int64_t now)
+/* Visiting a stream may change the list of watched streams, so the list is detached first. */
+static void check_scheduled_stores(struct js_shard *s, int64_t now)
 {
     struct stream_control *due = s->watched;
     unsigned probes = 0;
@@ -100,13 +100,13 @@ static void visit_watched(struct js_shard *s, int64_t now)
     while (due != NULL) {
         struct stream_control *c = due;
         DLIST_UNLINK(c, next_watched, watched_link);
-        visit_store(c->stream, &probes, now);
+        check_store_on_tick(c->stream, &probes, now);
     }
 }
 
 /* Maintains the next streams in rotation. That finds the work that no change has announced, such as a block
  * whose fsync has failed. */
-static void maintain_next(struct js_shard *s, int64_t now)
+static void maintain_next_streams_in_rotation(struct js_shard *s, int64_t now)
 {
     const size_t share = s->stream_count / ROTATION_TICKS + 1;
     struct hosted_stream *h = s->next_maintained != NULL ? s->next_maintained : s->streams;
@@ -122,8 +122,8 @@ static void on_tick(void *ctx)
     struct js_shard *s = ctx;
     js_clock_follow(s);
     int64_t now = js_shard_now(s);
-    maintain_next(s, now);
-    visit_watched(s, now);
+    maintain_next_streams_in_rotation(s, now);
+    check_scheduled_stores(s, now);
     store_cache_rest(s->host.cache);
     if (s->loop->index == 0)
         descriptors_close_idle(s->host.disk);

@@ -171,7 +171,7 @@ struct sub *js_subscribe_service(struct js_shard *, struct account *, struct del
 /* Works like js_subscribe_service, in a queue group. */
 struct sub *js_subscribe_service_in(struct js_shard *, struct account *, const struct delivery_service *,
                                     slice subject, slice queue);
-/* Returns a subscription in no sublist, through which a service queues messages. */
+/* Returns a subscription that is in no sublist. A service uses it to put messages into the queue. */
 struct sub *js_enqueue_sub_new(struct internal_sub *);
 
 /* ==== shard.c: the offset between a shard's two clocks.

@@ -93,7 +93,7 @@ struct js_task_result js_waiter_result(const struct js_waiter *w)
 void js_waiter_return(struct js_waiter *w)
 {
     enum { LARGE = 64 << 10 };
-    /* A stream builds results faster than the API loop sends them, so large ones need room in the budget. */
+    /* Large results count toward the memory budget, as they can pile up before the API loop sends them. */
     const size_t size = w->state.cap + w->object.cap;
     if (size >= LARGE && (w->task->kind == JS_STREAM_INFO || w->task->kind == JS_MSG_GET) &&
         !memory_admits(w->node->options.env->memory, MEMORY_FOR_REPLY, (int64_t)size, 0)) {

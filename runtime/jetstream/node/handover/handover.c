@@ -6,7 +6,7 @@
 
 #define SUBJECT    "$JSC.HANDOVER.%.*s.%.8s" /* the channel, and the receiver's peer ID */
 #define POLL       (20 * NS_PER_MS)
-#define ROUTE_POLL (2 * NS_PER_MS) /* how often numbering_is_in_effect is polled */
+#define ROUTE_POLL (2 * NS_PER_MS) /* how often numbering_has_drained_older_requests is polled */
 
 static void put_text(struct byte_buf *b, slice text)
 {

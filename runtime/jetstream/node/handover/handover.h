@@ -180,9 +180,8 @@ static inline bool handover_delays_lead(const struct handover *h)
     return h->in.state == HANDOVER_OFFERED || h->in.state == HANDOVER_ACCEPTED;
 }
 
-/* Asks all servers to number the requests to these subjects while the handover needs that, and otherwise ends
- * it. Call it from `changed`. The box keeps the subscriptions' stream imports, and must outlive the handover.
- */
+/* Makes all servers number their requests to these subjects for as long as the handover needs it. Call it
+ * from `changed`. `box` keeps the subscriptions' stream imports, and must outlive the handover. */
 void handover_number_requests(struct handover *, struct internal_sub *box, struct account *,
                               const slice *subjects, size_t count);
 

@@ -53,7 +53,7 @@ bool incoming_add(struct handover *, const struct internal_msg *);
 
 /* Returns whether all requests that other servers sent before they began to number them have arrived, or are
  * overdue. The caller must poll, because nothing reports a change. */
-bool numbering_is_in_effect(const struct handover *);
+bool numbering_has_drained_older_requests(const struct handover *);
 /* Ends what handover_number_requests has begun. */
 void numbering_end(struct handover *);
 

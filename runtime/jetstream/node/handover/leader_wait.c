@@ -51,7 +51,7 @@ static void serve_all(void *ctx)
     leader_wait_serve(ctx);
 }
 
-void leader_wait_serve_after(struct leader_wait *w, int64_t delay)
+void leader_wait_retry_after_delay(struct leader_wait *w, int64_t delay)
 {
     if (w->queue.first != NULL)
         js_shard_arm(w->shard, &w->timer, w->shard->loop->now + delay, serve_all, w);
@@ -59,7 +59,7 @@ void leader_wait_serve_after(struct leader_wait *w, int64_t delay)
 
 void leader_wait_serve_soon(struct leader_wait *w)
 {
-    leader_wait_serve_after(w, 1);
+    leader_wait_retry_after_delay(w, 1);
 }
 
 void leader_wait_drop(struct leader_wait *w)

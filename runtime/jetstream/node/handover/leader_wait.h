@@ -28,7 +28,7 @@ void leader_wait_add(struct leader_wait *, struct js_shard *, const struct inter
 /* Passes the requests to the API again. */
 void leader_wait_serve(struct leader_wait *);
 /* Calls leader_wait_serve after so many nanoseconds. */
-void leader_wait_serve_after(struct leader_wait *, int64_t delay);
+void leader_wait_retry_after_delay(struct leader_wait *, int64_t delay);
 /* Calls leader_wait_serve in a later turn, so that a callback of the Raft group may use it. */
 void leader_wait_serve_soon(struct leader_wait *);
 /* Drops the requests. Call it also before freeing the struct. */

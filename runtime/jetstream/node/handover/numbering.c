@@ -43,7 +43,7 @@ void handover_number_requests(struct handover *h, struct internal_sub *box, stru
     h->numbered.since = env_mono_ns(h->shard->loop->env);
 }
 
-bool numbering_is_in_effect(const struct handover *h)
+bool numbering_has_drained_older_requests(const struct handover *h)
 {
     return h->numbered.subs == NULL || handover_now(h) >= h->numbered.since + ROUTE_WAIT ||
            h->in.relayed.bytes >= ROUTE_WAIT_BYTES ||

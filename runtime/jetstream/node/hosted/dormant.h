@@ -22,7 +22,7 @@ struct dormant_stream {
     int64_t created;
     struct store *store; /* the messages of a memory stream, or NULL */
     int64_t bytes;       /* what `store` adds to the server's usage */
-    /* The consumers without files. A member of a cluster has them in its assignments instead. */
+    /* The consumers that have no files. A cluster member finds them in its assignments instead. */
     struct found_consumer *consumers;
     struct names states; /* the consumer states, as in the hosted stream's `kept_states` */
     struct names logs;   /* the Raft logs that were in memory, by the names of their groups */

@@ -55,10 +55,10 @@ bool js_trace_publish(struct hosted_stream *, struct stream_publish *, struct ms
 struct stream_quota js_quota_of(struct hosted_stream *);
 /* Returns whether the stream must take no message now, because its server has used its share of the account's
  * quota. The next round of usage reports wakes the stream. */
-bool js_quota_pauses(struct hosted_stream *);
+bool js_quota_must_pause_stream(struct hosted_stream *);
 /* Publishes to the account's usage how many bytes this stream has proposed and not yet stored. Call it after
  * each turn. */
-void js_quota_turn(struct hosted_stream *);
+void js_quota_update_bytes_in_flight(struct hosted_stream *);
 /* Adds the size of the stream's store to the counters after it was opened (`on`), or subtracts it before it
  * is closed. */
 void js_quota_count(struct hosted_stream *, bool on);

@@ -47,8 +47,8 @@ static inline bool is_listed(const struct hosted_stream *h, enum effect_kind kin
            stream_has_effect(stream_config(h->engine), kind, subject);
 }
 
-/* A source that an update has removed still deletes its consumer. */
-static inline bool is_listed_call(const struct hosted_stream *h, slice subject)
+/* A consumer delete is always allowed, because a source that an update has removed still sends one. */
+static inline bool is_api_call_allowed_by_config(const struct hosted_stream *h, slice subject)
 {
     return slice_starts(subject, SLICE_LIT("$JS.API.CONSUMER.")) || is_listed(h, EFFECT_CALL, subject) ||
            memmem(subject.ptr, subject.len, ".CONSUMER.DELETE.", sizeof ".CONSUMER.DELETE." - 1) != NULL;
@@ -57,7 +57,7 @@ static inline bool is_listed_call(const struct hosted_stream *h, slice subject)
 static bool send_message(void *ctx, const struct stream_message *m)
 {
     struct hosted_source *s = ctx;
-    assert(m->reply.len == 0 || is_listed_call(s->stream, m->subject));
+    assert(m->reply.len == 0 || is_api_call_allowed_by_config(s->stream, m->subject));
     /* The messages without a reply subject are replies to flow control, whose subjects the origin chooses. */
     const struct js_outgoing out = {.to = m->subject,
                                     .reply = m->reply,
@@ -77,7 +77,7 @@ static void *subscribe(void *ctx, slice subject, uint32_t tag)
 {
     struct hosted_source *s = ctx;
     struct account *a = s->stream->account;
-    assert(targets_is_servers_inbox(subject) || is_listed(s->stream, EFFECT_DELIVER, subject) ||
+    assert(targets_is_server_reply_subject(subject) || is_listed(s->stream, EFFECT_DELIVER, subject) ||
            is_listed(s->stream, EFFECT_CAPTURE, subject));
     reserve_subscription_slot(s);
     struct sub *sub = internal_sub_subscribe(&s->box, a, subject, SLICE_EMPTY, tag);
@@ -107,7 +107,7 @@ void hosted_source_reload(struct hosted_stream *h)
     JS_ASSERT_OWNER(h->shard);
     struct hosted_source *s = h->source;
     if (s != NULL && s->engine != NULL)
-        sourcing_scope_replies(s->engine, atomic_load(&h->shard->node->features).api_reply_v2);
+        sourcing_set_scoped_replies(s->engine, atomic_load(&h->shard->node->features).api_reply_v2);
     for (size_t i = 0; s != NULL && i < s->sub_count; i++) {
         /* The source then receives nothing, and requests a new consumer. */
         if (!internal_sub_follow(&s->box, h->account, s->subs[i]))
@@ -175,10 +175,10 @@ static void direct_get(struct hosted_source *s, const struct internal_msg *l, in
         .subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
     enum get_freshness freshness =
         service_of(s) == MIRROR_SERVES_CURRENT ? GET_CURRENT : stale_get_policy(s->stream);
-    /* A mirror with its origin's name is named by the get too, so the get sees all its messages. */
+    /* If the mirror has its origin's name, the get addresses the mirror too, and sees all its messages. */
     const struct stream_config *c = stream_config(s->stream->engine);
     uint64_t first =
-        c->allow_direct && slice_eq(c->name, c->mirror.name) ? 0 : sourcing_origin_first(s->engine);
+        c->allow_direct && slice_eq(c->name, c->mirror.name) ? 0 : sourcing_origin_first_seq(s->engine);
     stream_direct_get_from(s->stream->engine, &m, subject.len > 0 ? &subject : NULL, freshness, first, now);
 }
 
@@ -187,7 +187,8 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     struct hosted_source *s = (struct hosted_source *)box;
     if (s->engine == NULL)
         return true;
-    if (hosted_stream_holds_messages(s->stream) || (l->tag != TAG_DIRECT && js_quota_pauses(s->stream)))
+    if (hosted_stream_holds_messages(s->stream) ||
+        (l->tag != TAG_DIRECT && js_quota_must_pause_stream(s->stream)))
         return false;
     int64_t now = js_shard_now(s->stream->shard);
     const struct sourcing_msg in = {.tag = l->tag,

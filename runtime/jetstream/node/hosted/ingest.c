@@ -6,9 +6,9 @@
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/stream/backpressure.h"
 
-/* The pacing of publishers (delivery/pacing.h) depends on how full the stream's queue is, or the room that
- * all queues share under a memory limit, in thousandths. At PACED_FROM publishers may send as fast as would
- * fill an empty queue in FASTEST_FILL, and each further PACE_STEP halves that speed. */
+/* Publishers are paced (delivery/pacing.h) by the fill level, in thousandths, of the stream's queue or of the
+ * memory that all queues share. At the level PACED_FROM, the allowed rate would fill an empty queue in
+ * FASTEST_FILL. Each further PACE_STEP halves that rate. */
 enum { FULL = 1000, PACED_FROM = 250, PACE_STEP = 40, URGENT_FROM = 800 };
 #define FASTEST_FILL (32 * NS_PER_MS)
 /* Pacing stops after this time without progress. The publishes have timed out by then, and pacing would only
@@ -98,12 +98,13 @@ static struct pace publish_rate_at_fill(int64_t fill, int64_t most_msgs, int64_t
     return (struct pace){share_of(time, most_msgs), share_of(time * 1024, room)};
 }
 
-/* Returns how full all streams' shared queue memory is, in thousandths, or 0 if `bytes` is no backlog. */
+/* Returns the fill level of the shared queue memory, in thousandths, or 0 if `bytes` is small. */
 static int64_t shared_queue_fill(const struct hosted_stream *h, size_t bytes)
 {
     const struct memory_budget *b = budget_of(h);
-    return b == NULL || bytes < BACKLOG_MIN ? 0
-                                            : b->parts[MEMORY_QUEUES] * FULL / memory_budget_queue_room(b);
+    return b == NULL || bytes < BACKLOG_MIN
+               ? 0
+               : b->parts[MEMORY_QUEUES] * FULL / memory_budget_stream_queue_bytes(b);
 }
 
 /* Charges the publisher for messages that it adds to the queue. */
@@ -123,7 +124,8 @@ static void pace(struct hosted_stream *h, struct delivery *d, size_t count, size
     int64_t fill = by_count > by_size ? by_count : by_size;
     struct pace pace = publish_rate_at_fill(fill, (int64_t)o->max_buffered_msgs, room);
     int64_t per_kib =
-        shared > 0 ? publish_rate_at_fill(shared, 1, memory_budget_queue_room(budget_of(h))).per_kib : 0;
+        shared > 0 ? publish_rate_at_fill(shared, 1, memory_budget_stream_queue_bytes(budget_of(h))).per_kib
+                   : 0;
     pace.per_kib = per_kib > pace.per_kib ? per_kib : pace.per_kib;
     pacing_charge(&d->pacing, pace, sub_subject(d->served), count, size);
     d->pacing.is_urgent = fill >= URGENT_FROM || shared >= URGENT_FROM;
@@ -151,8 +153,8 @@ static bool accepts(const struct hosted_stream *h)
     return atomic_load_explicit(&h->ingest.accepts, memory_order_relaxed);
 }
 
-static bool post_with_foreign_reply(struct hosted_stream *h, struct delivery *d, struct origin *from,
-                                    const struct message *m)
+static bool enqueue_with_mqtt_marker_header(struct hosted_stream *h, struct delivery *d, struct origin *from,
+                                            const struct message *m)
 {
     struct message marked = *m;
     struct message_sizes sizes;
@@ -190,7 +192,8 @@ static inline enum delivery_verdict enqueue(struct delivery_service *ingress, st
     bool too_many = msgs >= o->max_buffered_msgs;
     bool too_much = bytes + size > o->max_buffered_size || pressure_on(h, bytes) == MEMORY_EXHAUSTED;
     count(h, d, 1, size);
-    if (too_many || too_much || !(marks ? post_with_foreign_reply(h, d, from, m) : post(h, d, from, m))) {
+    if (too_many || too_much ||
+        !(marks ? enqueue_with_mqtt_marker_header(h, d, from, m) : post(h, d, from, m))) {
         subtract_from_queue_size(h, size);
         refuse(h, d, m, too_many);
     }
@@ -223,7 +226,7 @@ static enum delivery_verdict take(struct delivery_service *ingress, struct deliv
 
 /* Returns whether the stream accepts a train of messages in one call. A publisher can be paused only between
  * trains, so a train must not fill more than half of the queue. */
-static bool takes_trains(struct delivery_service *ingress)
+static bool can_accept_message_train(struct delivery_service *ingress)
 {
     struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingest.service);
     const struct js_node_options *o = &h->shard->node->options;
@@ -233,8 +236,8 @@ static bool takes_trains(struct delivery_service *ingress)
            shared_queue_fill(h, h->ingest.waiting_bytes) < FULL / 2;
 }
 
-static void take_train(struct delivery_service *ingress, struct delivery *d, struct origin *from,
-                       struct message_train train)
+static void ingest_message_train(struct delivery_service *ingress, struct delivery *d, struct origin *from,
+                                 struct message_train train)
 {
     struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingest.service);
     size_t size = 0;
@@ -251,8 +254,10 @@ static void take_train(struct delivery_service *ingress, struct delivery *d, str
 
 void js_ingest_init(struct hosted_stream *h)
 {
-    h->ingest.service = (struct delivery_service){
-        .take = take, .takes_trains = takes_trains, .take_train = take_train, .traces = true};
+    h->ingest.service = (struct delivery_service){.take = take,
+                                                  .takes_trains = can_accept_message_train,
+                                                  .take_train = ingest_message_train,
+                                                  .traces = true};
     h->ingest.enqueue_sub = js_enqueue_sub_new(&h->box);
 }
 
@@ -282,7 +287,7 @@ void js_trace_report(struct hosted_stream *h, struct delivery *d, struct msg_tra
     codec_json_put_string(&w, "stream", slice_str(h->name));
     if (event->subject.len > 0)
         codec_json_put_string(&w, "subject", event->subject);
-    if (msg_trace_part_explains(part)) /* A Go server's trace does not check the limits. */
+    if (msg_trace_part_is_detailed(part)) /* A Go server's trace does not check the limits. */
         codec_json_put_bool(&w, "midge_checked", true);
     if (event->no_interest)
         codec_json_put_bool(&w, "nointerest", true);

@@ -140,7 +140,7 @@ static void set_in_flight(struct hosted_stream *h, int64_t bytes)
     h->quota.in_flight = bytes;
 }
 
-void js_quota_turn(struct hosted_stream *h)
+void js_quota_update_bytes_in_flight(struct hosted_stream *h)
 {
     if (h->quota.in_flight == 0 &&
         atomic_load_explicit(&h->js_account->usage.writers, memory_order_relaxed) == 0)
@@ -151,16 +151,16 @@ void js_quota_turn(struct hosted_stream *h)
                          usage_tier(stream_config(h->engine)->num_replicas));
 }
 
-bool js_quota_pauses(struct hosted_stream *h)
+bool js_quota_must_pause_stream(struct hosted_stream *h)
 {
     struct account_usage *u = &h->js_account->usage;
     if (atomic_load_explicit(&u->writers, memory_order_relaxed) == 0 || !hosted_stream_leads(h) ||
         stream_traits(h->engine)->has_own_quota || max_growth_of(h) == 0)
         return false;
-    js_quota_turn(h);
+    js_quota_update_bytes_in_flight(h);
     const bool is_alone =
         atomic_load(&u->alone_at) == atomic_load(&h->shard->delivery->host->catalog_changes) + 1;
-    if (!account_usage_must_pause(u, follow_tier(h), stream_config(h->engine)->storage, is_alone))
+    if (!account_usage_must_pause_writes(u, follow_tier(h), stream_config(h->engine)->storage, is_alone))
         return false;
     atomic_store(&u->has_paused, true);
     return true;
@@ -217,8 +217,8 @@ bool js_quota_overdraw(void *stream, int64_t bytes)
     return fits;
 }
 
-/* The memory check counts staged bytes three times, because a commit copies its batch twice. In a stream that
- * discards old messages, open batches of up to its max_bytes count like publishes, by what they will add. */
+/* The memory check counts staged bytes three times, because a commit copies its batch twice. If the stream
+ * discards old messages, open batches up to max_bytes count only by the growth that they will cause. */
 enum js_error js_quota_stage(void *stream, int64_t bytes)
 {
     struct hosted_stream *h = stream;

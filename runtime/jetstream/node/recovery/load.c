@@ -67,7 +67,7 @@ static struct js_unrecovered *mark_unrecovered(struct js_account *a, const char 
     memcpy(l->name, name, len);
     DLIST_PUSH(&a->unrecovered, l, next, link);
     table_put(&a->unrecovered_by_name, &l->item, slice_str(l->name));
-    catalog_count_unrecovered(a->node->meta, true);
+    catalog_adjust_unrecovered_streams(a->node->meta, true);
     return l;
 }
 
@@ -98,7 +98,7 @@ void js_load_mark_recovered(struct js_account *a, slice name)
     for (struct js_unrecovered *l; (l = name.len > 0 ? find_unrecovered(a, name) : a->unrecovered) != NULL;) {
         DLIST_UNLINK(l, next, link);
         table_drop(&a->unrecovered_by_name, &l->item);
-        catalog_count_unrecovered(a->node->meta, false);
+        catalog_adjust_unrecovered_streams(a->node->meta, false);
         free(l);
     }
 }
@@ -286,8 +286,8 @@ static bool catalog_restored_consumer(struct catalog_stream *m, struct found_con
 }
 
 /* Lists a consumer whose configuration is unknown as offline, so that no client takes it for deleted. */
-static void catalog_offline_consumer(struct js_loader *l, struct catalog_stream *m, slice name,
-                                     const char *why)
+static void add_offline_consumer_to_catalog(struct js_loader *l, struct catalog_stream *m, slice name,
+                                            const char *why)
 {
     const struct consumer_config named = {.name = name, .durable_name = name};
     struct consumer_config config;
@@ -320,7 +320,7 @@ static struct found_consumer *read_consumers(struct js_loader *l, struct catalog
         bool is_unreadable = c == NULL && list.is_dir[i] && stored_has_consumer(&l->node->root, dir, entry);
         l->unreadable |= is_unreadable;
         if (is_unreadable && why == NULL && !l->no_memory && catalog_consumer(m, entry) == NULL)
-            catalog_offline_consumer(l, m, entry, CONSUMER_UNREADABLE_TEXT);
+            add_offline_consumer_to_catalog(l, m, entry, CONSUMER_UNREADABLE_TEXT);
         if (c == NULL)
             continue;
         if (why == NULL && catalog_consumer(m, c->name) != NULL) {
@@ -457,7 +457,7 @@ static void add_missing_consumer(void *loader, slice name)
               "Bring the directory back and restart, or delete the consumer",
               LOG_SLICE(l->account->account->name), LOG_SLICE(l->stream->name), LOG_SLICE(name));
     snprintf(l->missing, sizeof l->missing, "%.*s", ROOT_TEXT(l->missing[0] == '\0' ? name : SLICE_LIT("*")));
-    catalog_offline_consumer(l, l->stream, name, JS_STREAM_MISSING_TEXT);
+    add_offline_consumer_to_catalog(l, l->stream, name, JS_STREAM_MISSING_TEXT);
 }
 
 /* Moves the consumers kept in memory (dormant.h) to the list and into the catalog, and returns the list. */

@@ -184,7 +184,7 @@ bool js_store_dir_claim(struct js_node *n, struct owner_survey *found, char err[
         n->options.knows_volume(n->options.knows_volume_ctx, slice_str(n->volume.id), true);
     n->writer.has_started = rc == STORE_OK;
     if (rc == STORE_OK && !self.member)
-        owner_note_former_key(&n->root);
+        owner_record_previous_encryption_key(&n->root);
     if (rc == STORE_OK && has_segment)
         store_run_begin(&n->writer.run, n->writer.storage);
     return rc == STORE_OK || fail(n, "could not record the owner of", files_errno(rc), err);

@@ -17,14 +17,14 @@
 
 enum step {
     STEP_IDLE,
-    /* A leader waits until its followers have the erase's entry. A snapshot would only show a removal. */
+    /* The leader waits until its followers have the erase entry, before it compacts the log. */
     STEP_REPLICATE,
     STEP_COMPACT,       /* The first snapshot covers the erase, and ends the log's last block. */
     STEP_COMPACT_BLOCK, /* The second snapshot covers the rest of the log's last block. */
     STEP_JOURNAL,
 };
 
-/* A set of erases: the first `count` ones, and the log index of the last of them, or 0 without a log. */
+/* The first `count` erases. `index` is the log index of the last one, or 0 without a Raft log. */
 struct erases {
     uint64_t count, index;
 };
@@ -55,7 +55,7 @@ static bool is_on_disk(const struct hosted_stream *h)
 }
 
 /* Returns the stream's state, which the first call allocates. */
-static struct erasure *open_erasure(struct hosted_stream *h)
+static struct erasure *get_or_create_erasure_state(struct hosted_stream *h)
 {
     if (h->erasure == NULL)
         h->erasure = must_calloc(1, sizeof *h->erasure);
@@ -74,8 +74,8 @@ static uint64_t last_erase_reported_by(const struct erasure *e, raft_id member)
     return 0;
 }
 
-/* Returns whether a running follower lacks the entry, or with `needs_report` has not reported its erase. */
-static bool awaits_follower(const struct hosted_stream *h, uint64_t index, bool needs_report)
+/* Returns whether a live follower lacks the entry or, with `needs_report`, has not reported the erase. */
+static bool is_erase_waiting_for_follower(const struct hosted_stream *h, uint64_t index, bool needs_report)
 {
     struct raft_peer_status p;
     if (group_of(h) == NULL || !replica_is_leader(h->replica))
@@ -94,11 +94,12 @@ static bool awaits_follower(const struct hosted_stream *h, uint64_t index, bool 
 /* Followers report only to the leader of the erase, so a replica that no longer leads cannot confirm it. */
 static bool erase_is_unconfirmed(const struct hosted_stream *h, uint64_t index)
 {
-    return group_of(h) != NULL && (!replica_is_leader(h->replica) || awaits_follower(h, index, true));
+    return group_of(h) != NULL &&
+           (!replica_is_leader(h->replica) || is_erase_waiting_for_follower(h, index, true));
 }
 
-/* Lets the group forget the erases that every peer has reported. A stopped peer counts, and so does one that
- * is still being added. */
+/* Drops from future snapshots the erases that every peer has reported, including the peers that are stopped
+ * or still being added. */
 static void forget_confirmed_erases(struct hosted_stream *h)
 {
     struct erasure *e = h->erasure;
@@ -118,7 +119,7 @@ static void forget_confirmed_erases(struct hosted_stream *h)
         e->forgotten = through;
 }
 
-static void send_report(struct hosted_stream *h, uint64_t index)
+static void report_erase_to_leader(struct hosted_stream *h, uint64_t index)
 {
     char subject[32];
     uint8_t body[ERASURE_REPORT_LEN];
@@ -157,7 +158,7 @@ static void begin_step(struct erasure *e, enum step step, uint64_t goal)
 }
 
 /* Returns whether a snapshot covers the log index `goal`, and requests one otherwise. */
-static bool is_compacted(struct hosted_stream *h, int64_t now)
+static bool ensure_log_compacted(struct hosted_stream *h, int64_t now)
 {
     struct erasure *e = h->erasure;
     if (group_of(h) == NULL || js_group_state(group_of(h)).snapshot_index >= e->goal)
@@ -172,8 +173,8 @@ static bool is_compacted(struct hosted_stream *h, int64_t now)
     return false;
 }
 
-/* Takes the next step if it is due, and returns whether it has. The log and the journal of an encrypted
- * stream hold no plain copy to remove. */
+/* Takes the erase's next step if it is due, and returns whether it did. An encrypted stream has no plaintext
+ * in its log or journal, so those need no cleaning. */
 static bool advance(struct hosted_stream *h, int64_t now)
 {
     struct erasure *e = h->erasure;
@@ -188,17 +189,17 @@ static bool advance(struct hosted_stream *h, int64_t now)
         begin_step(e, is_plain ? STEP_REPLICATE : STEP_JOURNAL, 0);
         return true;
     case STEP_REPLICATE:
-        if (now - e->began < SILENCE_NS && awaits_follower(h, e->running.index, false))
+        if (now - e->began < SILENCE_NS && is_erase_waiting_for_follower(h, e->running.index, false))
             return false;
         begin_step(e, STEP_COMPACT, e->running.index);
         return true;
     case STEP_COMPACT:
-        if (!is_compacted(h, now))
+        if (!ensure_log_compacted(h, now))
             return false;
         begin_step(e, STEP_COMPACT_BLOCK, group_of(h) != NULL ? js_group_state(group_of(h)).pindex : 0);
         return true;
     case STEP_COMPACT_BLOCK:
-        if (!is_compacted(h, now))
+        if (!ensure_log_compacted(h, now))
             return false;
         begin_step(e, STEP_JOURNAL, storage_drop_segments(storage));
         return true;
@@ -208,14 +209,14 @@ static bool advance(struct hosted_stream *h, int64_t now)
         e->done = e->running;
         e->step = STEP_IDLE;
         if (group_of(h) != NULL && !replica_is_leader(h->replica))
-            send_report(h, e->done.index);
+            report_erase_to_leader(h, e->done.index);
         forget_confirmed_erases(h);
         return true;
     }
     return false;
 }
 
-static void reply_unconfirmed(const struct hosted_stream *h, struct js_waiter *w)
+static void warn_and_reply_to_unconfirmed_erase(const struct hosted_stream *h, struct js_waiter *w)
 {
     log_limited(h->shard->node->options.log, LOG_WRN,
                 "JetStream stream '%.*s > %s' has erased a message, but a replica may still have it in its "
@@ -237,7 +238,7 @@ static void on_timer(void *stream)
         if (!erase_is_unconfirmed(h, w->erase.index))
             js_waiter_return(js_waiters_take(&e->clients));
         else if (now >= w->erase.until)
-            reply_unconfirmed(h, js_waiters_take(&e->clients));
+            warn_and_reply_to_unconfirmed_erase(h, js_waiters_take(&e->clients));
         else
             break;
     }
@@ -251,7 +252,7 @@ static uint64_t last_erase_in_log(const struct hosted_stream *h)
     return h->replica != NULL ? stream_group_last_erase(h->replica->engine) : 0;
 }
 
-static void request_erase_round(struct hosted_stream *h)
+static void schedule_log_and_journal_cleanup(struct hosted_stream *h)
 {
     struct erasure *e = h->erasure;
     e->wanted = (struct erases){e->wanted.count + 1, last_erase_in_log(h)};
@@ -262,11 +263,11 @@ static void request_erase_round(struct hosted_stream *h)
     js_shard_arm(h->shard, &e->timer, js_shard_now(h->shard), on_timer, h);
 }
 
-void erasure_follow_log(struct hosted_stream *h)
+void erasure_check_log_for_new_erases(struct hosted_stream *h)
 {
     if (last_erase_in_log(h) != (h->erasure != NULL ? h->erasure->wanted.index : 0) && is_on_disk(h)) {
-        open_erasure(h);
-        request_erase_round(h);
+        get_or_create_erasure_state(h);
+        schedule_log_and_journal_cleanup(h);
     }
 }
 
@@ -276,8 +277,8 @@ void erasure_hold_reply(struct hosted_stream *h, struct js_waiter *w)
     if (!is_on_disk(h)) {
         js_waiter_return(w);
     } else {
-        open_erasure(h);
-        request_erase_round(h);
+        get_or_create_erasure_state(h);
+        schedule_log_and_journal_cleanup(h);
         w->erase.count = h->erasure->wanted.count;
         w->erase.index = h->erasure->wanted.index;
         w->erase.until = js_shard_now(h->shard) + PATIENCE_NS;

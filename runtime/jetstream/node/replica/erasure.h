@@ -22,7 +22,7 @@ enum { ERASURE_REPORT_LEN = 16 };
 /* Takes the waiter of an erase that has just succeeded, and returns it to the API loop later. */
 void erasure_hold_reply(struct hosted_stream *, struct js_waiter *);
 /* Purges the log and the journal after each new erase. Call it after each turn of the replica's group. */
-void erasure_follow_log(struct hosted_stream *);
+void erasure_check_log_for_new_erases(struct hosted_stream *);
 /* Records a follower's report, which has ERASURE_REPORT_LEN bytes. */
 void erasure_on_report(struct hosted_stream *, slice report);
 /* Abandons the unfinished erases of a stream that closes. Its waiting clients get no reply. */

@@ -141,7 +141,7 @@ static bool all_members_are_midge(const struct group_member *m)
     return true;
 }
 
-void group_member_announce_late(struct group_member *m, bool on)
+void group_member_allow_late_commit_notice(struct group_member *m, bool on)
 {
     on = on && all_members_are_midge(m);
     if (on == m->announces_late)

@@ -43,7 +43,7 @@ struct group_member {
     /* The member does not campaign until it has data; see group_member_check_copy. */
     bool awaits_copy;
     bool commits_written;              /* see group_member_follow_replica_ack */
-    bool announces_late;               /* see group_member_announce_late */
+    bool announces_late;               /* see group_member_allow_late_commit_notice */
     struct raft_assignment assignment; /* as in replica_config */
     int64_t since;                     /* The wall time at which this member began to lead. */
     /* A removed replica that may have the only copy of acknowledged data, or 0; see struct migration. */
@@ -87,9 +87,9 @@ void group_member_check_peers(const struct group_member *);
  * docs/durability.md lists. The stream must be open. */
 void group_member_follow_replica_ack(struct group_member *, bool always_synced);
 
-/* Tells the Raft group whether its leader may announce commits late. It never does so to a Go server, which
- * serves gets without asking the leader. */
-void group_member_announce_late(struct group_member *, bool on);
+/* Sets whether the group's leader may delay announcing commits. It never does if a member is a Go server,
+ * which serves gets without checking with the leader. */
+void group_member_allow_late_commit_notice(struct group_member *, bool on);
 
 /* For a leader: returns whether that peer cannot serve and is still being sent entries or messages. Such a
  * peer would not campaign if it were handed the leadership. */
@@ -140,8 +140,8 @@ void group_member_step_down(void *);
  * A check is allocated by its first use. The callers bound the number of
  * waiters. */
 
-/* Calls the waiter exactly once, perhaps before it returns. The member must have joined its group. One
- * without a stream stands for the meta group. */
+/* Checks that this member still leads, and calls the waiter exactly once, perhaps before returning. The
+ * member must have joined its group. Without a stream, that is the meta group. */
 void leader_check_wait(struct group_member *, struct leader_waiter *);
 /* Calls all waiters and frees the member's check, if it has one. */
 void leader_check_close(struct group_member *);

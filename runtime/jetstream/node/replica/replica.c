@@ -261,7 +261,7 @@ bool replica_turn(struct hosted_stream *h, int64_t now)
     bool waits = r->awaits_consumers && r->watch.informed_mark == 0;
     stream_group_hold(r->engine, replica_repair_before(&r->repair) || waits);
     stream_group_turn(r->engine, now);
-    erasure_follow_log(h);
+    erasure_check_log_for_new_erases(h);
     replica_note_applied(r);
     replica_repair_after(&r->repair);
     replica_follow_role(r, before, now);
@@ -332,7 +332,7 @@ const char *replica_health_error(const struct replica *r, char text[JS_HEALTH_TE
                            : group_member_health_error(&r->member, text);
 }
 
-void replica_reload(struct replica *r)
+void replica_apply_reloaded_features(struct replica *r)
 {
     const struct js_features now = atomic_load(&r->member.node->features);
     if (r->engine != NULL)

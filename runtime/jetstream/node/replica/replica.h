@@ -118,7 +118,7 @@ struct replica_damage {
     bool awaits_reset; /* The replica is broken only because it has diverged, which it repairs by itself. */
 };
 struct replica_damage replica_damage_of(const struct replica *);
-void replica_reload(struct replica *);
+void replica_apply_reloaded_features(struct replica *);
 /* Returns only the `is_broken` of replica_damage_of. */
 bool replica_is_broken(const struct replica *);
 /* Returns whether the stream has made proposals that are not in the log yet. */

@@ -13,7 +13,7 @@ enum {
     GETS_PER_TURN = 256 /* The most gets that one turn serves. */
 };
 
-/* After a follower's request for the read index, its leader announces each commit at once for so long. */
+/* For this long after a follower requests the read index, the leader announces each commit at once. */
 #define PROMPT_FOR (10 * NS_PER_SECOND)
 
 /* ---- gets that wait ---- */
@@ -87,7 +87,7 @@ static bool open_inbox(struct replica_reads *r, uint32_t number, char reply[READ
     return js_subscribe(r->box, r->system, &r->answers, TAG_ANSWER, "$JSC.R.%.8s.*", r->inbox);
 }
 
-static void send_to_leader(struct replica_reads *r, slice reply)
+static void send_read_index_request(struct replica_reads *r, slice reply)
 {
     char subject[32];
     snprintf(subject, sizeof subject, "$JSC.READ.%.8s", r->name);
@@ -98,12 +98,12 @@ static void request_index(void *ctx, uint32_t number)
 {
     char reply[READS_INBOX];
     if (open_inbox(ctx, number, reply))
-        send_to_leader(ctx, slice_str(reply));
+        send_read_index_request(ctx, slice_str(reply));
 }
 
 /* A consumer that delivers from a follower waits for each commit. While entries arrive, the follower
  * therefore repeats a request for the read index, without a reply subject. */
-static void request_prompt_commits(struct replica_reads *r, int64_t now)
+static void request_immediate_commit_notices(struct replica_reads *r, int64_t now)
 {
     const struct raft_status s = js_group_state(r->member->group);
     if (r->name[0] == 0 || s.leader == 0 ||
@@ -111,7 +111,7 @@ static void request_prompt_commits(struct replica_reads *r, int64_t now)
          (s.commit == r->prompted.commit || now - r->prompted.at < PROMPT_FOR / 2)))
         return;
     r->prompted = (typeof(r->prompted)){now, s.term, s.commit};
-    send_to_leader(r, SLICE_EMPTY);
+    send_read_index_request(r, SLICE_EMPTY);
 }
 
 static void request_sequences(void *ctx, uint32_t number)
@@ -194,7 +194,7 @@ void reads_receive(struct replica_reads *r, const struct internal_msg *l)
     switch (l->tag) {
     case TAG_ASKED:
         r->prompt_until = js_shard_now(r->stream->shard) + PROMPT_FOR;
-        group_member_announce_late(r->member, false);
+        group_member_allow_late_commit_notice(r->member, false);
         send_read_index(r, l->reply);
         return;
     case TAG_ANSWER:
@@ -314,9 +314,9 @@ static bool may_answer(struct replica_reads *r, int64_t now)
 
 void reads_turn(struct replica_reads *r, int64_t now)
 {
-    group_member_announce_late(r->member, r->leader_sub != NULL && now >= r->prompt_until);
+    group_member_allow_late_commit_notice(r->member, r->leader_sub != NULL && now >= r->prompt_until);
     if (r->leader_sub == NULL && r->stream->consumers.hosted.count > 0)
-        request_prompt_commits(r, now);
+        request_immediate_commit_notices(r, now);
     while (r->held.count > 0 && (r->due || may_answer(r, now))) {
         answer_some(r, &r->asked, GETS_PER_TURN, now);
         r->due = r->asked.first != NULL;

@@ -8,8 +8,8 @@ void replica_yield_to_rollback(struct replica *r)
     stream_group_diverged(r->engine, JS_ROLLBACK_TEXT);
 }
 
-/* Returns whether a replica at this log position has followed a history that a rollback lost at the epoch
- * `next`, which may be NULL. */
+/* Returns whether a replica at this log position has entries that a rollback discarded when the epoch `next`
+ * began. `next` may be NULL. */
 static bool is_in_lost_history(const struct replica *r, struct stream_epoch place,
                                const struct stream_epoch *next)
 {
@@ -25,10 +25,10 @@ void replica_check_epochs(void *ctx)
     struct replica *r = ctx;
     const struct stream_epoch applied = {.term = r->noted.term, .index = r->noted.index};
     const struct stream_epochs *all = stream_epochs(r->member.stream->engine);
-    /* The log may end with an uncommitted entry, whose term lies in a jump of terms (raft/rollback.c). */
+    /* The last entry may be uncommitted, with a term that the new history has skipped (raft/rollback.c). */
     if (js_group_state(r->member.group).role != RAFT_LEADER &&
         (is_in_lost_history(r, r->opened, epochs_after(all, r->opened.term)) ||
-         is_in_lost_history(r, applied, epochs_divergence_of(all, applied.term))))
+         is_in_lost_history(r, applied, epochs_find_divergence_after_term(all, applied.term))))
         replica_yield_to_rollback(r);
 }
 

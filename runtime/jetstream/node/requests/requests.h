@@ -12,7 +12,7 @@
 
 /* ==== goal_post.c: finds the hosted stream for a goal (control/goal.h), and frees it after its last one. */
 
-/* Returns a goal with copies of the names, whose configurations are its own empty ones. */
+/* Returns a new goal with copies of the names, and with empty configurations that it owns. */
 struct js_goal *js_goal_new(enum js_want, slice stream, slice consumer);
 /* Frees a goal that was not posted, with its client. It may be NULL. */
 void js_goal_free(struct js_goal *);

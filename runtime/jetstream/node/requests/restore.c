@@ -149,7 +149,7 @@ static enum store_rc complete(struct js_restore *r)
     enum store_rc rc = rewrite_meta(&r->unpacker);
     if (rc != STORE_OK || !r->unpacker.assigned)
         return rc;
-    if (r->config.storage == STORE_MEMORY) /* No directory shows that its restore has ended. */
+    if (r->config.storage == STORE_MEMORY) /* A memory stream has no directory to show its restore. */
         rc = stream_mark_set(r->node->stream_marks, MARK_RESTORED, slice_str(r->name), r->start, true);
     if (rc == STORE_OK)
         rc = stream_mark_set(r->node->stream_marks, MARK_RECEIVING, slice_str(r->name), r->start, false);

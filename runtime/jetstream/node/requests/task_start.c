@@ -49,7 +49,7 @@ static void on_delete_finished(struct js_goal *g)
 {
     if (g->result == JS_GOAL_ABSENT && g->consumer.len > 0)
         forget_missing_consumer(g);
-    if (g->result == JS_GOAL_FAILED && js_retry_take_delete(g->account, g->ctx, g->rc))
+    if (g->result == JS_GOAL_FAILED && js_retry_queue_failed_delete(g->account, g->ctx, g->rc))
         return;
     const struct js_task_result result = {.failure = g->result == JS_GOAL_ENDED ? NULL : &g->failure,
                                           .elsewhere = g->result == JS_GOAL_INTERRUPTED};
@@ -77,7 +77,7 @@ static void start_delete(struct js_account *a, struct js_task *t)
     enum store_rc rc =
         t->kind == JS_STREAM_DELETE && t->stream.len > 0 ? js_remove(a->node, &offline) : STORE_NOT_FOUND;
     struct js_failure why = {0};
-    if (js_retry_take_delete(a, t, rc))
+    if (js_retry_queue_failed_delete(a, t, rc))
         return;
     if (rc == STORE_NOT_FOUND && t->kind == JS_STREAM_DELETE && !slice_eq_str(t->stream, "*") &&
         js_load_has_failed(a, t->stream))
@@ -100,14 +100,14 @@ static void start_restore(struct js_account *a, struct js_task *t)
         js_task_end(a->node, t, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
-/* Returns true if a new stream would be encrypted with a key that opens no stored stream. A member does not
- * start with such a key. */
+/* Returns true if a new stream would be encrypted with a key that decrypts no stored stream. A cluster member
+ * refuses to start with such a key. */
 static bool would_use_unknown_key(const struct js_node *n)
 {
     const struct js_account *a = n->accounts;
     while (a != NULL && a->unrecovered == NULL)
         a = a->next;
-    return a != NULL && owner_key_is_unknown(&n->root);
+    return a != NULL && owner_encryption_key_is_unknown(&n->root);
 }
 
 /* Returns false with the failure if a new stream would hide one that the server could not recover. */

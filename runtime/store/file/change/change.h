@@ -169,7 +169,7 @@ uint64_t fs_repair_unreadable_below(const struct file_store *, uint64_t below);
  * a block that could not be read. */
 enum store_rc fs_repair_check_subjects(struct file_store *);
 /* Finds the first range of messages at or above `from` that the store counts. Returns its block, or NULL. */
-struct block *fs_live_range(const struct file_store *, uint64_t from, struct store_range *range);
+struct block *fs_find_next_live_range(const struct file_store *, uint64_t from, struct store_range *range);
 
 /* ---- repair_insert.c ---- */
 

@@ -3,7 +3,7 @@
 
 #include "store/format/stream_state.h"
 
-/* What lies between two ranges of live messages is one range, whether in a block or between two. */
+/* Reports each gap between live messages as one deleted range, even if the gap spans blocks. */
 enum store_rc fs_deleted(struct store *s, uint64_t from, store_range_fn fn, void *ctx)
 {
     const struct file_store *fs = fs_of(s);
@@ -24,7 +24,7 @@ enum store_rc fs_deleted(struct store *s, uint64_t from, store_range_fn fn, void
     return STORE_OK;
 }
 
-/* The delete blocks in order: a range for each gap between blocks, the set of each block that has one. */
+/* Encodes the deleted sequences in order: a range for each gap between blocks, and each block's own set. */
 static void put_deletes(const struct file_store *fs, struct byte_buf *out)
 {
     uint64_t next = fs->first;
@@ -86,7 +86,7 @@ enum store_rc fs_remove_range(struct store *s, uint64_t first, uint64_t last, ui
         return fs->failed;
     fs_finish_limits(fs);
     for (struct block *b;
-         rc == STORE_OK && (b = fs_live_range(fs, first, &range)) != NULL && range.first <= last;) {
+         rc == STORE_OK && (b = fs_find_next_live_range(fs, first, &range)) != NULL && range.first <= last;) {
         first = range.first + 1;
         rc = remove_from(b, range.first, last);
         rc = rc == STORE_OK && turn_spent() >= deadline ? STORE_MORE : rc;

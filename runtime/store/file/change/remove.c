@@ -125,9 +125,9 @@ enum store_rc fs_drop_if_useless(struct file_store *fs, struct block *b)
     return rc == STORE_OK && !needed ? discard_block(fs, b) : rc;
 }
 
-/* Returns true if the block goes on taking appends after an ack or a delete has emptied it. A queue whose
- * workers keep up runs empty after every job. */
-static bool stays_when_empty(const struct block *b)
+/* Returns true if the block stays open for appends after its last message was removed. A work queue whose
+ * consumers keep up becomes empty after every message. */
+static bool should_keep_emptied_block(const struct block *b)
 {
     return is_last(b) && b->raw <= KEPT_EMPTY_MAX && b->fs->failure == STORE_OK;
 }
@@ -235,7 +235,7 @@ static enum store_rc record_removal(struct file_store *fs, struct block *b, uint
 {
     uint64_t before = fs->written;
     bool wrote = false;
-    const bool stays = b->msgs == 1 && how == REMOVAL_TOMBSTONE && stays_when_empty(b);
+    const bool stays = b->msgs == 1 && how == REMOVAL_TOMBSTONE && should_keep_emptied_block(b);
     enum store_rc rc = b->msgs == 1 && !stays ? remember_last(fs, b, &wrote) : STORE_OK;
     if (rc == STORE_OK && !(wrote && b->last == seq)) {
         if (how == REMOVAL_TOMBSTONE && !stays)
@@ -488,7 +488,7 @@ enum store_rc store_recover_now(struct store *s)
     return fs_reload(fs_of(s));
 }
 
-enum store_rc store_erase_removed(struct store *s, uint64_t seq)
+enum store_rc store_overwrite_removed_message(struct store *s, uint64_t seq)
 {
     BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     if (s->kind != STORE_FILE || fs_of(s)->encrypted)

@@ -66,7 +66,7 @@ static const struct store_lost *lost_from(const struct lost_list *l, uint64_t se
     return lo < l->count ? &l->ranges[lo] : NULL;
 }
 
-struct block *fs_live_range(const struct file_store *fs, uint64_t from, struct store_range *live)
+struct block *fs_find_next_live_range(const struct file_store *fs, uint64_t from, struct store_range *live)
 {
     for (size_t i = block_position(fs, from); i < fs->block_count; i++) {
         if (block_live_range(fs->blocks[i], from, &live->first, &live->last))
@@ -81,7 +81,7 @@ uint64_t fs_repair_unreadable_below(const struct file_store *fs, uint64_t below)
     for (size_t i = 0; fs->repair.damaged && i < fs->lost.count; i++) {
         const struct store_lost *r = &fs->lost.ranges[i];
         const struct block *b =
-            r->first == 0 || r->first >= below ? NULL : fs_live_range(fs, r->first, &live);
+            r->first == 0 || r->first >= below ? NULL : fs_find_next_live_range(fs, r->first, &live);
         if (b != NULL && b->damaged && live.first <= r->last && live.first < below)
             return live.first;
     }
@@ -201,7 +201,7 @@ static struct store_range next_gap(const struct file_store *fs, uint64_t from, b
 {
     struct store_range live;
     const struct block *b;
-    while ((b = fs_live_range(fs, from, &live)) != NULL) {
+    while ((b = fs_find_next_live_range(fs, from, &live)) != NULL) {
         if (live.first > from && !(whole_blocks && from > b->first))
             return (struct store_range){from, live.first - 1};
         from = (whole_blocks ? b->last : live.last) + 1;
@@ -253,7 +253,7 @@ enum store_rc store_repair_read(struct store *s, struct store_range range, struc
     struct block *b;
     enum store_rc rc = STORE_NOT_FOUND;
     fs_allow_async_reads(fs, true);
-    while (rc == STORE_NOT_FOUND && (b = fs_live_range(fs, range.first, &live)) != NULL &&
+    while (rc == STORE_NOT_FOUND && (b = fs_find_next_live_range(fs, range.first, &live)) != NULL &&
            live.first <= range.last) {
         rc = block_message(b, live.first, m);
         range.first = live.first + 1;

@@ -59,7 +59,7 @@ void places_note(struct block *, uint64_t seq, uint64_t at, int64_t ts, struct s
 /* Scans the block's whole plain content for tombstones (records of deleted messages), and updates the block's
  * figures about them. */
 void tombstones_learn(struct block *, slice plain);
-void places_close_reader(struct places *);
+void places_close_cached_block_file(struct places *);
 void places_forget(struct block *); /* Frees the block's table of window positions, and its cached windows. */
 
 /* ---- part.c ---- */

@@ -7,7 +7,7 @@
 #define WINDOW_RECORDS 32u
 #define WINDOW_BYTES   (16u << 10)
 
-void places_close_reader(struct places *p)
+void places_close_cached_block_file(struct places *p)
 {
     if (p->reader != NULL)
         disk_close(p->reader);
@@ -22,7 +22,7 @@ void places_forget(struct block *b)
         if (p->place[i].window != NULL)
             image_free(b->fs->host.cache, p->place[i].window);
     }
-    places_close_reader(p);
+    places_close_cached_block_file(p);
     free(p->place);
     free(p->piece);
     places_drop_signatures(p);

@@ -128,7 +128,7 @@ static enum store_rc read_cached_part(struct block *b, const struct crypt_key *k
 {
     struct disk *disk = b->fs->host.disk;
     struct disk_file *file = b->places.reader;
-    const bool stays_open = file != NULL || descriptors_are_plenty(disk);
+    const bool stays_open = file != NULL || descriptors_is_budget_under_half_used(disk);
     if (file == NULL) {
         char path[DISK_PATH_MAX];
         block_path(b, ".blk", path);
@@ -140,7 +140,7 @@ static enum store_rc read_cached_part(struct block *b, const struct crypt_key *k
     b->places.reader = file;
     const enum store_rc rc = part_read(file, key, e, true, out);
     if (rc != STORE_OK || !stays_open)
-        places_close_reader(&b->places);
+        places_close_cached_block_file(&b->places);
     return rc;
 }
 

@@ -6,7 +6,8 @@
 static void forget_found(struct file_store *fs, struct store_range r)
 {
     struct store_range live;
-    for (const struct block *b; (b = fs_live_range(fs, r.first, &live)) != NULL && live.first <= r.last;
+    for (const struct block *b;
+         (b = fs_find_next_live_range(fs, r.first, &live)) != NULL && live.first <= r.last;
          r.first = live.last + 1) {
         if (!b->damaged)
             fs_unlist_lost_range(fs, live.first, live.last);
@@ -18,7 +19,7 @@ void fs_bound_losses(struct file_store *fs)
     struct store_range live;
     uint64_t first, last;
     for (uint64_t from = 0; seqset_next_run(&fs->repair.unbounded, from, &first, &last); from = first + 1) {
-        last = fs_live_range(fs, first, &live) != NULL ? live.first - 1 : fs->last;
+        last = fs_find_next_live_range(fs, first, &live) != NULL ? live.first - 1 : fs->last;
         if (first <= last)
             fs_add_lost(fs, first, last, 0);
     }
@@ -34,7 +35,7 @@ static bool skip_restored_block(struct file_store *fs, struct store_range *lost)
 {
     struct store_range live;
     struct image *m;
-    struct block *b = fs_live_range(fs, lost->first, &live);
+    struct block *b = fs_find_next_live_range(fs, lost->first, &live);
     if (b == NULL || live.first > lost->last || block_load(b, &m) != STORE_OK || b->damaged)
         return false;
     if (lost->first < b->base)
@@ -58,7 +59,7 @@ void fs_restore_losses(struct file_store *fs, const struct listed_losses *l)
             continue;
         /* index.db may be older than the damage, or the record of the loss older than the repair. Loading the
          * block decides. */
-        struct block *b = fs_live_range(fs, r.first, &live);
+        struct block *b = fs_find_next_live_range(fs, r.first, &live);
         bool decided = b == NULL || live.first > r.last || block_load(b, &m) == STORE_OK;
         fs_relist_lost(fs, r.first, r.last);
         if (decided)

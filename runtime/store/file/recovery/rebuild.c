@@ -188,9 +188,9 @@ static enum salvage_rc next_record(struct salvage *s, const struct block *b, str
     return SALVAGE_DAMAGE;
 }
 
-/* Returns whether the records from the hole on were stored within a second, and so can be of one write. `s`
- * follows the hole. */
-static bool may_be_one_write(const struct damage *hole, struct salvage s)
+/* Returns whether the records from the hole on were stored within one second, and so may stem from a single
+ * write. `s` is positioned after the hole. */
+static bool may_hole_and_rest_be_one_write(const struct damage *hole, struct salvage s)
 {
     struct record r;
     struct damage d;
@@ -206,10 +206,9 @@ static bool may_be_one_write(const struct damage *hole, struct salvage s)
     return true;
 }
 
-/* A mirror or source continues after its last message, so it fetches a gap again only if it ends before it. A
- * replica repairs the gap from its peers. Another stream ends at the hole only if one unacknowledged write
- * explains it. Otherwise it keeps its later messages, because the hole may be damage. `rest` follows the
- * hole. */
+/* Returns whether recovery truncates the stream at a hole in a block. A mirror or source does, so that it
+ * fetches the missing messages again. A replica repairs the hole from its peers instead. Any other stream
+ * does only if one unacknowledged write explains the hole. `rest` is positioned after the hole. */
 static bool ends_at_hole(const struct rebuild *rb, const struct block *b, const struct damage *d,
                          const struct salvage *rest)
 {
@@ -217,7 +216,7 @@ static bool ends_at_hole(const struct rebuild *rb, const struct block *b, const 
     return !fs->repair.has_peers && !b->compressed &&
            inventory_may_be_unsynced(fs, b->index, d->at, b->last > rb->floor ? b->last : rb->floor) &&
            (fs->is_copy || (fs->sync != STORE_SYNC_INTERVAL && storage_follows_crash(fs->host.port) &&
-                            may_be_one_write(d, *rest)));
+                            may_hole_and_rest_be_one_write(d, *rest)));
 }
 
 /* One pass over a block: check, count, collect subjects and tombstones, find damage. */

@@ -83,7 +83,7 @@ static bool is_older(const struct replay *rp, const struct journal_entry *e)
     return rp->sealed || e->offset > rp->plain.len || (there != NULL && there->first < e->offset);
 }
 
-/* Where in the extent the block's content stops being the same. */
+/* Returns the first offset in the extent at which the block's content differs. */
 static size_t same_until(const struct replay *rp, const uint8_t *extent, size_t len, uint64_t offset)
 {
     slice have = slice_from(buf_view(&rp->plain), (size_t)offset);
@@ -105,8 +105,8 @@ static bool contradicts(const struct replay *rp, const uint8_t *extent, size_t l
     return false;
 }
 
-/* The records of the extent are in the block now. */
-static int note_extent(struct replay *rp, const uint8_t *extent, size_t len, uint64_t offset)
+/* Records that the block now contains the extent's records. */
+static int record_replayed_extent(struct replay *rp, const uint8_t *extent, size_t len, uint64_t offset)
 {
     struct record r;
     if (offset < rp->plain.len) {
@@ -139,7 +139,7 @@ static int put_bytes(struct replay *rp, struct block *b, struct disk_file *f, co
         rp->bytes += len - at;
         if (rc == 0 &&
             at < len) /* After a kill the block has most extents, and is not read again for them. */
-            rc = note_extent(rp, extent + at, len - at, e->offset + at);
+            rc = record_replayed_extent(rp, extent + at, len - at, e->offset + at);
     }
     free(extent);
     return rc;

@@ -48,8 +48,8 @@ static size_t budget_now(struct store_cache *c)
     return unused > c->budget ? unused : c->budget;
 }
 
-/* Returns the bytes that the blocks being written may take under a memory limit, as may the spare buffers. */
-static size_t writers_budget(const struct store_cache *c)
+/* Returns the memory limit for the blocks that are being written. The spare buffers have the same limit. */
+static size_t written_blocks_memory_limit(const struct store_cache *c)
 {
     const size_t quarter = c->pool != NULL ? c->pool->budget / 4 : 0;
     return c->budget > quarter ? c->budget : quarter;
@@ -63,7 +63,7 @@ bool cache_affords(const struct store_cache *c, size_t bytes)
         if (b->cap >= bytes)
             return true;
     }
-    return c->rings[0].used + bytes <= writers_budget(c);
+    return c->rings[0].used + bytes <= written_blocks_memory_limit(c);
 }
 
 static bool memory_is_ample(const struct store_cache *c)
@@ -78,7 +78,7 @@ static void set_spare_bytes(struct store_cache *c, size_t bytes)
     c->spare_bytes = bytes;
 }
 
-static struct image_buf *take_spare(struct store_cache *c, struct image_buf **at)
+static struct image_buf *take_spare_buffer(struct store_cache *c, struct image_buf **at)
 {
     struct image_buf *b = *at;
     *at = b->next_spare;
@@ -86,12 +86,12 @@ static struct image_buf *take_spare(struct store_cache *c, struct image_buf **at
     return b;
 }
 
-/* Frees the spare buffers that have been unused while the cache's `rests` rose by this number. */
-static void free_spares(struct store_cache *c, unsigned rests)
+/* Frees the spare buffers that have been unused during at least `rests` calls of store_cache_rest. */
+static void free_idle_spare_buffers(struct store_cache *c, unsigned rests)
 {
     for (struct image_buf **at = &c->spares; *at != NULL;) {
         if (c->rests - (*at)->spared >= rests)
-            image_buf_release(take_spare(c, at));
+            image_buf_release(take_spare_buffer(c, at));
         else
             at = &(*at)->next_spare;
     }
@@ -105,7 +105,7 @@ void store_cache_free(struct store_cache *c)
         atomic_fetch_sub_explicit(&c->pool->used, c->pooled, memory_order_relaxed);
         memory_budget_follow(c->pool->memory, MEMORY_CACHES, (int64_t)c->pooled, 0);
     }
-    free_spares(c, 0);
+    free_idle_spare_buffers(c, 0);
     free(c);
 }
 
@@ -118,7 +118,7 @@ static struct image_buf *buf_new(struct store_cache *c, size_t cap)
 {
     for (struct image_buf **at = &c->spares; cap >= SPARE_MIN / 4 && *at != NULL; at = &(*at)->next_spare) {
         if ((*at)->cap >= cap && (*at)->cap / 4 <= cap)
-            return take_spare(c, at);
+            return take_spare_buffer(c, at);
     }
     struct image_buf *b = must_malloc(sizeof *b);
     *b = (struct image_buf){.cap = cap, .refs = 1, .mapped = cap >= HUGE_PAGE};
@@ -153,11 +153,11 @@ void image_buf_recycle(struct store_cache *c, struct image_buf *b)
     b->next_spare = c->spares;
     c->spares = b;
     set_spare_bytes(c, c->spare_bytes + b->cap);
-    while (c->spares->next_spare != NULL && c->spare_bytes > writers_budget(c)) {
+    while (c->spares->next_spare != NULL && c->spare_bytes > written_blocks_memory_limit(c)) {
         struct image_buf **smallest = &c->spares;
         for (struct image_buf **at = smallest; *at != NULL; at = &(*at)->next_spare)
             smallest = (*at)->cap <= (*smallest)->cap ? at : smallest;
-        image_buf_release(take_spare(c, smallest));
+        image_buf_release(take_spare_buffer(c, smallest));
     }
 }
 
@@ -293,7 +293,7 @@ static void trim(struct store_cache *c, const struct image *keep)
     struct store_ring *passing = &c->rings[0], *lasting = &c->rings[1];
     size_t budget = budget_now(c);
     if (!memory_is_ample(c))
-        free_spares(c, 0);
+        free_idle_spare_buffers(c, 0);
     /* All threads that read sequentially share a quarter of the pool. */
     size_t most = c->pool != NULL && budget > c->pool->budget / 4 * 3 ? budget - c->pool->budget / 4 * 3 : 0;
     trim_ring(c, passing, most > c->budget / 4 ? most : c->budget / 4, keep);
@@ -353,7 +353,7 @@ void store_cache_rest(struct store_cache *c)
         rest_ring(c, &c->rings[i].ends);
     if (c->pool != NULL)
         trim(c, NULL);
-    free_spares(c, RESTS_MAX + 1);
+    free_idle_spare_buffers(c, RESTS_MAX + 1);
 }
 
 /* The caller reads the record next. The prefetch loads its first cache lines in parallel. */

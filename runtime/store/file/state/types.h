@@ -53,7 +53,7 @@ struct image_buf {
     unsigned refs;
     bool mapped; /* The bytes are a memory mapping, and not from the heap. */
     struct image_buf *next_spare;
-    unsigned spared; /* The cache's `rests` when the buffer became unused. */
+    unsigned spared; /* The count of store_cache_rest calls when the buffer became unused. */
 };
 
 /* A block's plain content in memory, or a part of it: the last block's bytes from `base` on, or a window
@@ -238,8 +238,8 @@ struct lost_list {
     uint64_t bytes;
 };
 
-/* The store's commit job, which writes an extent of one block's bytes. At most one is in flight, and `out` is
- * then set. */
+/* The store's commit job, which writes an extent to one block. At most one job is in flight, and `out` is set
+ * while it is. */
 struct commit {
     struct storage_job job;
     struct storage_write write;

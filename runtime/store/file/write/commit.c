@@ -1,4 +1,4 @@
-/* Between the store and the storage: one job at a time, an extent of bytes of one block each. */
+/* Submits the store's writes to the storage, one job at a time. A job writes one extent of one block. */
 #include "store/file/write/write.h"
 
 #include "base/container_of.h"
@@ -221,8 +221,8 @@ static bool take_result(struct file_store *fs, int rc)
         fs->backlog -= end - b->durable;
         b->durable = end;
     }
-    /* The journal has the whole job, and only opening one of its other files has failed. The reload keeps the
-     * records, so they must not be refused. But the reload can undo the job's unlinks. */
+    /* The job is durable in the journal, and failed only for lack of a file descriptor. Reloading the store
+     * keeps the job's records, so their publishes must not fail. The reload may undo the job's unlinks. */
     const bool lacks_only_files = safe && journaled && storage_lacks_descriptors(rc);
     if ((rc == 0 || lacks_only_files) && last_seq > fs->kept_seq)
         fs->kept_seq = last_seq;

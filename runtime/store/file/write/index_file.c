@@ -160,12 +160,12 @@ enum store_rc fs_write_at_close(struct file_store *fs, const char *name, slice b
 {
     char path[DISK_PATH_MAX];
     files_path(path, fs->msgs, name);
-    return fs_leaves_fsyncs_to_stop(fs) && bytes.len <= EDITED_MAX
+    return fs_may_defer_fsyncs_to_server_stop(fs) && bytes.len <= EDITED_MAX
                ? files_rc(storage_put_later(fs->host.port, path, bytes))
                : files_write(fs->host.disk, path, bytes, fs->msgs);
 }
 
-bool fs_leaves_fsyncs_to_stop(const struct file_store *fs)
+bool fs_may_defer_fsyncs_to_server_stop(const struct file_store *fs)
 {
     return storage_is_stopping(fs->host.port) && !storage_is_scarce(storage_of(fs->host.port));
 }

@@ -243,16 +243,16 @@ void inventory_submit(struct file_store *fs)
     submit_inventory_write(fs, false);
 }
 
-static bool applied_has_moved(const struct inventory *v)
+static bool has_unsaved_applied_position(const struct inventory *v)
 {
     return v->next_mark == 0 && v->noted.index != 0 && memcmp(&v->noted, &v->applied, sizeof v->noted) != 0;
 }
 
-bool inventory_has_work(const struct file_store *fs)
+bool inventory_has_unwritten_changes(const struct file_store *fs)
 {
     const struct inventory *v = &fs->inventory;
     return fs->sync != STORE_SYNC_NEVER && (v->state == INVENTORY_FAILED || v->due || v->losses_due ||
-                                            v->next_mark != 0 || applied_has_moved(v));
+                                            v->next_mark != 0 || has_unsaved_applied_position(v));
 }
 
 bool inventory_maintain(struct file_store *fs)
@@ -264,7 +264,7 @@ bool inventory_maintain(struct file_store *fs)
     }
     v->due |= v->state == INVENTORY_NONE && fs->last > 0;
     fs_expire_losses(fs);
-    const bool has_moved = applied_has_moved(v);
+    const bool has_moved = has_unsaved_applied_position(v);
     if (has_moved) {
         v->next = v->noted;
         v->next_mark = fs->written;

@@ -89,7 +89,7 @@ static void print_step(const struct item *item, bool done)
 
 static slice request_for(const struct item *item, slice config)
 {
-    return metadata_name_removals(json_get(item->info, "config"), config);
+    return metadata_blank_removed_settings(json_get(item->info, "config"), config);
 }
 
 /* Creates or updates the consumer, and retries while the server refuses its number of replicas. The plan has
@@ -120,17 +120,18 @@ static void send_config(const struct item *item)
         return;
     }
     if (creates)
-        api_check(put_stream(item, "CREATE", stream_config_for_creation(stream_before_seal(item->wanted))),
-                  what);
+        api_check(
+            put_stream(item, "CREATE", stream_config_for_creation(stream_config_before_seal(item->wanted))),
+            what);
     /* The Go server checks the configuration as if it were not sealed, and sets the discard policy itself. */
     if (json_get_bool(item->wanted, "sealed") && !json_get_bool(item->info, "config.sealed"))
         api_check(put_stream(item, "UPDATE",
-                             json_set(stream_before_seal(item->wanted), "sealed", SLICE_LIT("true"))),
+                             json_set(stream_config_before_seal(item->wanted), "sealed", SLICE_LIT("true"))),
                   what);
     else if (!creates)
         api_check(put_stream(item, "UPDATE", item->wanted), what);
-    if (copies_promotion_needs_adopt(json_get(item->info, "config"), item->wanted))
-        (void)adopt_entries(item->stream);
+    if (copies_promotion_needs_republish(json_get(item->info, "config"), item->wanted))
+        (void)adopt_promoted_mirror_entries(item->stream);
 }
 
 static void take_step(const struct item *item)

@@ -24,7 +24,7 @@ static bool is_counted(const void *claim, [[maybe_unused]] const void *ctx)
 }
 
 /* The counts of two consumers add up only if their filters do not overlap, so the larger one is taken. */
-int64_t min_awaited_messages(slice consumers, slice filters)
+int64_t min_messages_needed_by_consumers(slice consumers, slice filters)
 {
     struct claim *all = cli_alloc((json_item_count(consumers) + 1) * sizeof *all);
     struct owned_subjects owned = {};

@@ -8,6 +8,6 @@
 
 /* Returns a lower bound of the messages that the durable consumers in this array of infos still need. A
  * consumer counts only if its filters lie within the array `filters`. */
-int64_t min_awaited_messages(slice consumers, slice filters);
+int64_t min_messages_needed_by_consumers(slice consumers, slice filters);
 
 #endif

@@ -19,7 +19,7 @@ static const struct codec_json_field *field_in_any_case(const struct codec_json_
     return nullptr;
 }
 
-static slice checked_duration(const struct codec_json_field *f, slice value)
+static slice validate_and_convert_duration(const struct codec_json_field *f, slice value)
 {
     int64_t ns = json_get_int(value, "");
     if (value.ptr[0] == '"' && duration_read(json_get_text(value, ""), &ns))
@@ -30,35 +30,35 @@ static slice checked_duration(const struct codec_json_field *f, slice value)
     return value;
 }
 
-static slice checked_object(const struct codec_json_table *, slice object);
+static slice validate_and_convert_object(const struct codec_json_table *, slice object);
 
 /* A value of the wrong type stays as it is, so that the server names the fault. */
-static slice checked_element(const struct codec_json_field *f, slice value)
+static slice validate_and_convert_element(const struct codec_json_field *f, slice value)
 {
     if (f->table != nullptr && value.ptr[0] == '{')
-        return checked_object(f->table, value);
-    return config_field_is_duration(f) ? checked_duration(f, value) : value;
+        return validate_and_convert_object(f->table, value);
+    return config_field_is_duration(f) ? validate_and_convert_duration(f, value) : value;
 }
 
-static slice checked_value(const struct codec_json_field *f, slice value)
+static slice validate_and_convert_value(const struct codec_json_field *f, slice value)
 {
     struct json_list all = json_list_new();
     if (value.ptr[0] != '[')
-        return checked_element(f, value);
+        return validate_and_convert_element(f, value);
     for (struct json_walk w = json_walk_of(value); json_next(&w);)
-        json_list_add(&all, checked_element(f, w.value));
+        json_list_add(&all, validate_and_convert_element(f, w.value));
     return json_list_end(&all);
 }
 
 /* The recursion ends with the nesting of the tables. */
-static slice checked_object(const struct codec_json_table *table, slice object)
+static slice validate_and_convert_object(const struct codec_json_table *table, slice object)
 {
     struct json_list unknown = json_list_new();
     slice known = SLICE_LIT("{}");
     for (struct json_walk w = json_walk_of(object); json_next(&w);) {
         const struct codec_json_field *f = field_in_any_case(table, w.key);
         if (f != nullptr)
-            known = json_set_key(known, slice_str(f->name), checked_value(f, w.value));
+            known = json_set_key(known, slice_str(f->name), validate_and_convert_value(f, w.value));
         else if (config_value_is_unset(json_format(w.value, 0)))
             cli_note("warning: %s: the field %.*s is unknown, and was left out", flag_text("config"),
                      CLI_S(w.key));
@@ -71,15 +71,16 @@ static slice checked_object(const struct codec_json_table *table, slice object)
 static slice read_file(const struct codec_json_table *table)
 {
     const slice json = json_read_file(flag_text("config"), CONFIG_MAX, CLI_USAGE);
-    return checked_object(table, json_get(json, "config").len > 0 ? json_get(json, "config") : json);
+    return validate_and_convert_object(table,
+                                       json_get(json, "config").len > 0 ? json_get(json, "config") : json);
 }
 
-slice config_file_of_stream(slice otherwise)
+slice config_file_read_stream_config(slice otherwise)
 {
     return flag_given("config") ? read_file(&stream_config_table) : otherwise;
 }
 
-slice config_file_of_consumer(slice otherwise)
+slice config_file_read_consumer_config(slice otherwise)
 {
     if (!flag_given("config"))
         return otherwise;

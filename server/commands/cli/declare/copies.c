@@ -10,7 +10,7 @@
 
 /* ---- naming and asking origins ---- */
 
-slice copies_origin_of(slice text)
+slice copies_parse_origin(slice text)
 {
     if (json_is_object(text))
         return text;
@@ -23,10 +23,10 @@ slice copies_origin_of(slice text)
 static slice origin_of_flag(const char *text, const char *prefix)
 {
     const bool is_whole = text[0] == '{' || slice_starts(slice_str(text), slice_str(prefix));
-    return copies_origin_of(cli_format("%s%s", is_whole ? "" : prefix, text));
+    return copies_parse_origin(cli_format("%s%s", is_whole ? "" : prefix, text));
 }
 
-slice copies_with_flags(slice config, const char *prefix)
+slice copies_apply_mirror_and_source_flags(slice config, const char *prefix)
 {
     slice sources = SLICE_EMPTY;
     const char *text;
@@ -40,7 +40,7 @@ slice copies_with_flags(slice config, const char *prefix)
     return json_set(config, "mirror", text[0] == '\0' ? SLICE_EMPTY : origin_of_flag(text, prefix));
 }
 
-slice copies_request(slice source, const char *verb, slice body)
+slice copies_request_origin_api(slice source, const char *verb, slice body)
 {
     const slice api = json_get_text(source, "external.api"),
                 suffix = cli_format("%s.%.*s", verb, CLI_S(json_get_text(source, "name")));
@@ -51,7 +51,7 @@ slice copies_request(slice source, const char *verb, slice body)
 
 slice copies_request_origin_config(slice source)
 {
-    return json_get(copies_request(source, "STREAM.INFO", SLICE_EMPTY), "config");
+    return json_get(copies_request_origin_api(source, "STREAM.INFO", SLICE_EMPTY), "config");
 }
 
 /* ---- transforms ---- */
@@ -81,9 +81,9 @@ static bool has_transforms(slice source)
     return json_item_count(json_get(source, "subject_transforms")) > 0;
 }
 
-/* Returns the transforms that put the bucket's name into the second token of what the source selects.
- * Without a filter that is all of the bucket `from`, which may be "*". */
-static slice transforms_for(struct bucket own, slice source, const char *from)
+/* Returns transforms that replace the second token of the source's subjects by this bucket's name. A source
+ * without a filter selects all subjects of the bucket `from`, which may be "*". */
+static slice transforms_to_own_bucket_subjects(struct bucket own, slice source, const char *from)
 {
     const char *root = own.kind == BUCKET_KV ? "$KV" : "$O";
     slice filter = json_get_text(source, "filter_subject");
@@ -111,13 +111,13 @@ static bool is_same_origin(slice a, slice b)
 }
 
 /* Returns the `src` of the first transform, or an empty slice. */
-static slice first_selection(slice transforms)
+static slice first_transform_source_subject(slice transforms)
 {
     struct json_walk w = json_walk_of(transforms);
     return json_next(&w) ? json_get_text(w.value, "src") : SLICE_EMPTY;
 }
 
-bool copies_has_foreign_subjects(slice config)
+bool copies_mirror_has_origin_subjects(slice config)
 {
     const struct bucket own = bucket_of(json_get_text(config, "name"));
     const char *origin = origin_bucket(own, json_get(config, "mirror"));
@@ -125,13 +125,13 @@ bool copies_has_foreign_subjects(slice config)
 }
 
 /* Returns the source with the transform that the bucket needs. `present` lists its existing origins. */
-static slice with_transform(struct bucket own, slice source, bool is_mirror, slice present,
-                            copies_lookup lookup)
+static slice source_with_bucket_transform(struct bucket own, slice source, bool is_mirror, slice present,
+                                          copies_lookup lookup)
 {
     const char *origin = origin_bucket(own, source);
     if (origin == nullptr || json_get(source, "subject_transforms").len > 0)
         return source;
-    const slice any = first_selection(transforms_for(own, source, "*"));
+    const slice any = first_transform_source_subject(transforms_to_own_bucket_subjects(own, source, "*"));
     bool takes_any = false;
     for (struct json_walk w = json_walk_of(present); json_next(&w);) {
         if (!is_same_origin(source, w.value))
@@ -139,49 +139,52 @@ static slice with_transform(struct bucket own, slice source, bool is_mirror, sli
         if (!has_transforms(w.value) &&
             slice_eq(json_get_text(source, "filter_subject"), json_get_text(w.value, "filter_subject")))
             return source;
-        takes_any = takes_any || slice_eq(first_selection(json_get(w.value, "subject_transforms")), any);
+        takes_any = takes_any ||
+                    slice_eq(first_transform_source_subject(json_get(w.value, "subject_transforms")), any);
     }
-    takes_any = takes_any || copies_has_foreign_subjects(lookup(source));
+    takes_any = takes_any || copies_mirror_has_origin_subjects(lookup(source));
     if (!takes_any && (strcmp(origin, own.name) == 0 || (is_mirror && own.kind == BUCKET_KV)))
         return source;
     return json_set(json_set(source, "filter_subject", SLICE_EMPTY), "subject_transforms",
-                    transforms_for(own, source, takes_any ? "*" : origin));
+                    transforms_to_own_bucket_subjects(own, source, takes_any ? "*" : origin));
 }
 
-slice copies_with_transforms(const char *stream, slice before, slice config, copies_lookup lookup)
+slice copies_add_bucket_transforms(const char *stream, slice before, slice config, copies_lookup lookup)
 {
     const struct bucket own = bucket_of(slice_str(stream));
     const slice mirror = json_get(config, "mirror"), old_mirror = json_get(before, "mirror");
     struct json_list all = json_list_new();
-    /* A mirror cannot be changed, so an existing one only gets its filter in its original form. */
+    /* A mirror cannot be changed, so an existing one is rewritten only to restore the form of its filter. */
     if (json_item_count(mirror) > 0 && (old_mirror.len == 0 || json_get(mirror, "filter_subject").len > 0))
-        config = json_set(config, "mirror",
-                          with_transform(own, mirror, true, cli_format("[%.*s]", CLI_S(old_mirror)), lookup));
+        config = json_set(
+            config, "mirror",
+            source_with_bucket_transform(own, mirror, true, cli_format("[%.*s]", CLI_S(old_mirror)), lookup));
     for (struct json_walk w = json_walk_of(json_get(config, "sources")); json_next(&w);)
-        json_list_add(&all, with_transform(own, w.value, false, json_get(before, "sources"), lookup));
+        json_list_add(&all,
+                      source_with_bucket_transform(own, w.value, false, json_get(before, "sources"), lookup));
     return all.count > 0 ? json_set(config, "sources", json_list_end(&all)) : config;
 }
 
-static slice with_explicit_transforms(struct bucket own, slice source)
+static slice source_with_explicit_transforms(struct bucket own, slice source)
 {
     return origin_bucket(own, source) == nullptr || has_transforms(source)
                ? source
                : json_set(source, "subject_transforms", SLICE_LIT("[]"));
 }
 
-slice copies_with_explicit_transforms(const char *stream, slice config)
+slice copies_add_empty_transform_lists(const char *stream, slice config)
 {
     const struct bucket own = bucket_of(slice_str(stream));
     struct json_list all = json_list_new();
-    config = json_set(config, "mirror", with_explicit_transforms(own, json_get(config, "mirror")));
+    config = json_set(config, "mirror", source_with_explicit_transforms(own, json_get(config, "mirror")));
     for (struct json_walk w = json_walk_of(json_get(config, "sources")); json_next(&w);)
-        json_list_add(&all, with_explicit_transforms(own, w.value));
+        json_list_add(&all, source_with_explicit_transforms(own, w.value));
     return all.count > 0 ? json_set(config, "sources", json_list_end(&all)) : config;
 }
 
 /* ---- promotion ---- */
 
-slice copies_with_promoted_subjects(slice before, slice after)
+slice copies_add_subjects_on_promotion(slice before, slice after)
 {
     const struct bucket own = bucket_of(json_get_text(before, "name"));
     if (origin_bucket(own, json_get(before, "mirror")) == nullptr || json_get(after, "mirror").len > 0 ||
@@ -190,10 +193,10 @@ slice copies_with_promoted_subjects(slice before, slice after)
     return json_set(after, "subjects", json_get(bucket_config(own.kind, own.name), "subjects"));
 }
 
-bool copies_promotion_needs_adopt(slice before, slice after)
+bool copies_promotion_needs_republish(slice before, slice after)
 {
     const struct bucket own = bucket_of(json_get_text(before, "name"));
-    return copies_has_foreign_subjects(before) && json_get(after, "mirror").len == 0 &&
+    return copies_mirror_has_origin_subjects(before) && json_get(after, "mirror").len == 0 &&
            !json_get_bool(after, "sealed") &&
            json_item_count(subjects_outside(json_get(bucket_config(own.kind, own.name), "subjects"),
                                             json_get(after, "subjects"))) == 0;

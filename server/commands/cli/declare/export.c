@@ -60,7 +60,7 @@ static slice block_of(const struct item *item, const struct config_kind *kind, s
         slice fewer = json_set_key(declared, w.key, SLICE_EMPTY);
         declared = declared_fields_give_config(item, kind, fewer, config) ? fewer : declared;
     }
-    declared = copies_with_explicit_transforms(item->stream, declared);
+    declared = copies_add_empty_transform_lists(item->stream, declared);
     for (struct json_walk w = json_walk_of(config_readable(config_table(kind), declared)); json_next(&w);)
         block = json_set_key(block, item_key_of(item->kind, w.key), w.value);
     return block;
@@ -114,7 +114,7 @@ static bool is_exported(const struct listed *consumer)
     return !json_get_bool(consumer->config, "direct") && !json_get_bool(consumer->config, "sourcing");
 }
 
-static slice without_limit(const struct item *s, slice config, const char *limit, slice why)
+static slice omit_limit_with_warning(const struct item *s, slice config, const char *limit, slice why)
 {
     cli_note("warning: %.*s: %s was left out, because %.*s", CLI_S(item_title(s)), limit, CLI_S(why));
     return json_set(config, limit, SLICE_EMPTY);
@@ -122,7 +122,8 @@ static slice without_limit(const struct item *s, slice config, const char *limit
 
 /* An update can set limits that the stream's consumers do not meet. A new stream would refuse those
  * consumers, or change them. */
-static slice without_unmet_limits(const struct item *s, slice config, const struct listed *consumers)
+static slice omit_limits_that_consumers_exceed(const struct item *s, slice config,
+                                               const struct listed *consumers)
 {
     static const char *const inherited[] = {"max_ack_pending", "inactive_threshold"};
     int64_t count = 0;
@@ -134,19 +135,20 @@ static slice without_unmet_limits(const struct item *s, slice config, const stru
             const char *limit = cli_str(cli_format("consumer_limits.%s", inherited[i]));
             const int64_t most = json_get_int(config, limit), own = json_get_int(c->config, inherited[i]);
             if (most > 0 && (own == 0 || own > most))
-                config = without_limit(s, config, limit,
-                                       cli_format("consumer %.*s does not meet it", CLI_S(c->name)));
+                config = omit_limit_with_warning(
+                    s, config, limit, cli_format("consumer %.*s does not meet it", CLI_S(c->name)));
         }
     }
     const int64_t most = json_get_int(config, "max_consumers");
     return most > 0 && count > most
-               ? without_limit(s, config, "max_consumers", SLICE_LIT("it has more consumers"))
+               ? omit_limit_with_warning(s, config, "max_consumers", SLICE_LIT("it has more consumers"))
                : config;
 }
 
-/* Omits a max_msg_size with which the stream could not be created. An origin's can be raised above that of
- * its mirror or source, but a new one must not have a lower limit. */
-static slice without_low_size_limit(const struct item *s, slice config, const struct json_index *sizes)
+/* Omits a max_msg_size that is below the origin's. An update can raise the origin's limit above that of its
+ * mirror or source, but a server refuses to create a mirror or source with the lower limit. */
+static slice omit_max_msg_size_below_origin(const struct item *s, slice config,
+                                            const struct json_index *sizes)
 {
     const slice mirror = json_get(config, "mirror");
     const int64_t own = json_get_int(config, "max_msg_size");
@@ -155,8 +157,9 @@ static slice without_low_size_limit(const struct item *s, slice config, const st
          own > 0 && json_next(&w);) {
         const slice origin = json_get_text(w.value, "name");
         if (json_get(w.value, "external").len == 0 && json_get_int(json_index_get(sizes, origin), "") > own)
-            return without_limit(s, config, "max_msg_size",
-                                 cli_format("its origin %.*s takes larger messages", CLI_S(origin)));
+            return omit_limit_with_warning(
+                s, config, "max_msg_size",
+                cli_format("its origin %.*s takes larger messages", CLI_S(origin)));
     }
     return config;
 }
@@ -167,8 +170,8 @@ static void export_stream(const struct listed *stream, const struct json_index *
     const char *name = cli_str(stream->name);
     const struct item s = item_of_stream(name);
     const struct listed *consumers = sorted(item_infos(name), "durable_name");
-    const slice config =
-        without_unmet_limits(&s, without_low_size_limit(&s, stream->config, sizes), consumers);
+    const slice config = omit_limits_that_consumers_exceed(
+        &s, omit_max_msg_size_below_origin(&s, stream->config, sizes), consumers);
     for (const struct listed *c = consumers; c->name.len > 0; c++) {
         if (!is_exported(c))
             continue;

@@ -109,7 +109,7 @@ void mistakes_of_consumer(slice title, slice info, slice after, slice stream,
 }
 
 /* Returns the items of a list request, as far as the user may send it. */
-static slice list_if_allowed(slice suffix, const char *member)
+static slice request_api_list_if_permitted(slice suffix, const char *member)
 {
     struct json_list all = json_list_new();
     for (size_t count = 0, added = 1; added > 0; count += added) {
@@ -128,20 +128,22 @@ static bool overlaps(slice pattern, slice subjects)
     return json_item_count(subjects_apart(json_push(SLICE_EMPTY, json_of_text(pattern)), subjects)) == 0;
 }
 
-void mistakes_of_lost_letters(slice title, slice before, slice after, const struct mistakes_plan *plan)
+void mistakes_warn_of_unstored_dead_letters(slice title, slice before, slice after,
+                                            const struct mistakes_plan *plan)
 {
     const slice kept = json_get(after, "subjects"),
                 lost = subjects_outside(json_get(before, "subjects"), kept);
     if (json_item_count(lost) == 0 || api_is_go_server())
         return;
-    for (struct json_walk s = json_walk_of(list_if_allowed(SLICE_LIT("STREAM.LIST"), "streams"));
+    for (struct json_walk s =
+             json_walk_of(request_api_list_if_permitted(SLICE_LIT("STREAM.LIST"), "streams"));
          json_next(&s);) {
         const slice stream = json_get_text(s.value, "config.name");
         if (json_get_int(s.value, "state.consumer_count") == 0)
             continue;
         struct arena *outer = cli_scope_begin();
-        for (struct json_walk c =
-                 json_walk_of(list_if_allowed(cli_format("CONSUMER.LIST.%.*s", CLI_S(stream)), "consumers"));
+        for (struct json_walk c = json_walk_of(
+                 request_api_list_if_permitted(cli_format("CONSUMER.LIST.%.*s", CLI_S(stream)), "consumers"));
              json_next(&c);) {
             const slice dead =
                 dead_letter_subject(plan != NULL ? plan->config_of(c.value) : json_get(c.value, "config"));

@@ -23,7 +23,8 @@ struct mistakes_plan {
 };
 /* Warns of each consumer whose dead letters the stream takes now, and no stream would take afterwards. `plan`
  * is NULL if nothing else changes. It examines all consumers that the user may list. */
-void mistakes_of_lost_letters(slice title, slice before, slice after, const struct mistakes_plan *plan);
+void mistakes_warn_of_unstored_dead_letters(slice title, slice before, slice after,
+                                            const struct mistakes_plan *plan);
 /* Queries the server whether a stream stores the subject. Returns true if the query fails. */
 bool mistakes_server_stores(slice subject);
 

@@ -153,7 +153,7 @@ static bool is_stored_subject(slice subject)
     return is_planned_subject(subject) || (is_partial_view && mistakes_server_stores(subject));
 }
 
-static slice planned_consumer(slice info)
+static slice consumer_config_after_apply(slice info)
 {
     const struct item *s = names_get(&streams, json_get_text(info, "stream_name"));
     for (const struct item *c = s != NULL ? s->consumers : NULL; c != NULL; c = c->next) {
@@ -172,8 +172,9 @@ static void note_mistakes(const struct item *s)
         mistakes_of_stream(item_title(s), s->info.len > 0 ? s->changes.before : SLICE_EMPTY,
                            s->changes.after);
     if (s->changes.count > 0 && s->info.len > 0)
-        mistakes_of_lost_letters(item_title(s), s->changes.before, s->changes.after,
-                                 &(struct mistakes_plan){is_planned_subject, planned_consumer});
+        mistakes_warn_of_unstored_dead_letters(
+            item_title(s), s->changes.before, s->changes.after,
+            &(struct mistakes_plan){is_planned_subject, consumer_config_after_apply});
     note_absent_origins(s);
     for (const struct item *c = s->consumers; c != NULL; c = c->next) {
         created = c->info.len == 0 ? c : created;
@@ -242,7 +243,7 @@ static slice present_streams(const struct item *declared)
 }
 
 /* Implements copies_lookup. An origin that the file declares may not exist yet. */
-static slice planned_origin(slice source)
+static slice origin_config_after_apply(slice source)
 {
     const struct item *s = json_get_text(source, "external.api").len == 0
                                ? names_get(&streams, json_get_text(source, "name"))
@@ -284,8 +285,8 @@ struct item *declared_plan(struct item *declared)
     }
     for (struct item *s = declared; s != NULL; s = s->next) {
         if (s->kind != ITEM_STREAM)
-            s->declared =
-                copies_with_transforms(s->stream, json_get(s->info, "config"), s->declared, planned_origin);
+            s->declared = copies_add_bucket_transforms(s->stream, json_get(s->info, "config"), s->declared,
+                                                       origin_config_after_apply);
         s->wanted = item_wanted(s, s->declared);
         parse(json_get(s->info, "config"), &s->present);
         parse(s->wanted, &s->planned);

@@ -111,7 +111,7 @@ static slice block_of(const struct codec_json_table *, const struct cfg_value *,
 static slice element_of(const struct codec_json_field *f, const struct cfg_value *v, slice key)
 {
     if (f->table == &stream_source_table && v->type == CFG_STRING)
-        return copies_origin_of(v->string);
+        return copies_parse_origin(v->string);
     if (f->table != NULL)
         return block_of(f->table, v, key, NULL);
     return f->type == CODEC_JSON_T_INTS ? number_of(f, v, key) : text_of(v, key);

@@ -62,13 +62,13 @@ static long long excess(int64_t used, int64_t limit)
     return limit > 0 && used > limit ? used - limit : 0;
 }
 
-static void count_removed(struct risks *r, int64_t messages)
+static void add_to_removed_message_count(struct risks *r, int64_t messages)
 {
     r->removed = api_sum(r->removed, messages);
 }
 
 /* With discard new, max_msgs and max_bytes remove nothing, however much the stream has. */
-static void add_refusal_risks(struct risks *r, const struct config_changes *c, slice info)
+static void add_risks_of_refused_publishes(struct risks *r, const struct config_changes *c, slice info)
 {
     const long long messages = json_get_int(info, "state.messages"),
                     bytes = json_get_int(info, "state.bytes"), most = json_get_int(c->after, "max_msgs"),
@@ -94,7 +94,7 @@ static void add_eviction_risks(struct risks *r, const struct config_changes *c, 
         add_risk(r, RISK_REMOVES,
                  "max_msgs removes %lld of its %lld messages now, and it never keeps more than %lld",
                  excess(messages, most), messages, most);
-        count_removed(r, excess(messages, most));
+        add_to_removed_message_count(r, excess(messages, most));
     }
     if (is_lowered(c, "max_bytes") || (begins && excess(bytes, most_bytes) > 0)) {
         add_risk(r, RISK_REMOVES,
@@ -102,12 +102,12 @@ static void add_eviction_risks(struct risks *r, const struct config_changes *c, 
                  bytes > most_bytes ? "at least " : "", CLI_S(output_size(excess(bytes, most_bytes))),
                  CLI_S(output_size(bytes)), CLI_S(output_size(most_bytes)));
         if (bytes > most_bytes && messages > 0 && bytes >= messages)
-            count_removed(r, excess(bytes, most_bytes) / (bytes / messages) + 1);
+            add_to_removed_message_count(r, excess(bytes, most_bytes) / (bytes / messages) + 1);
     }
 }
 
 /* Returns a text such as "12" or "up to 12" for the messages that are older than `age`. */
-static slice count_older(struct risks *r, slice info, int64_t age)
+static slice describe_count_of_older_messages(struct risks *r, slice info, int64_t age)
 {
     const int64_t messages = json_get_int(info, "state.messages"), now = json_get_time(info, "ts");
     if (messages <= 0 || now - json_get_time(info, "state.first_ts") < age)
@@ -124,7 +124,7 @@ static slice count_older(struct risks *r, slice info, int64_t age)
     const bool is_exact =
         (kept > 0 ? json_get_int(info, "state.num_deleted") == 0 : api_error(reply) == API_NO_MESSAGE) &&
         has_word(info, "config.retention", "limits") && !json_get_bool(info, "config.allow_msg_ttl");
-    count_removed(r, count);
+    add_to_removed_message_count(r, count);
     return cli_format("%s%lld", is_exact ? "" : "up to ", (long long)count);
 }
 
@@ -136,15 +136,15 @@ static void add_limit_risks(struct risks *r, const struct config_changes *c, sli
                     each = json_get_int(c->after, "max_msgs_per_subject"),
                     subjects = json_get_int(info, "state.num_subjects");
     const int64_t age = json_get_int(c->after, "max_age");
-    (has_word(c->after, "discard", "new") ? add_refusal_risks : add_eviction_risks)(r, c, info);
+    (has_word(c->after, "discard", "new") ? add_risks_of_refused_publishes : add_eviction_risks)(r, c, info);
     if (is_lowered(c, "max_age")) {
-        const slice older = count_older(r, info, age);
+        const slice older = describe_count_of_older_messages(r, info, age);
         add_risk(r, RISK_REMOVES,
                  "max_age removes %.*s of its %lld messages now, and each at the age of %.*s", CLI_S(older),
                  messages, CLI_S(output_duration(age)));
     }
     if (is_lowered(c, "max_msgs_per_subject")) {
-        /* The limit removes the most if one subject has all messages except one for each other subject. */
+        /* The limit removes the most if all subjects but one have a single message each. */
         const long long least = subjects > 0 && each <= messages / subjects ? messages - each * subjects : 0,
                         at_most = excess(messages, api_sum(subjects > 0 ? subjects - 1 : 0, each));
         add_risk(
@@ -152,13 +152,13 @@ static void add_limit_risks(struct risks *r, const struct config_changes *c, sli
             "max_msgs_per_subject keeps only the last %lld of each subject, and removes at least %lld of its "
             "%lld messages now, and at most %lld",
             each, least, messages, at_most);
-        count_removed(r, at_most);
+        add_to_removed_message_count(r, at_most);
     }
     if (has_word(c->after, "retention", "interest") && !has_word(c->before, "retention", "interest")) {
         add_risk(r, RISK_REMOVES,
                  "interest retention removes those of its %lld messages that no consumer still needs",
                  messages);
-        count_removed(r, messages);
+        add_to_removed_message_count(r, messages);
     }
     if (json_get_int(c->after, "first_seq") > json_get_int(c->before, "first_seq"))
         add_risk(r, RISK_REMOVES, "the Go server removes the messages before a raised first_seq");
@@ -262,15 +262,15 @@ static long long count_unmatched(slice name, int64_t messages, slice filters)
 }
 
 /* Returns an upper bound of the origin's messages that match the filters. */
-static int64_t count_matching(slice source, slice origin, slice filters)
+static int64_t count_matching_origin_messages(slice source, slice origin, slice filters)
 {
     const int64_t all = json_get_int(origin, "state.messages");
     int64_t sum = 0;
     if (slice_eq_str(filters, "[\">\"]") || json_item_count(filters) > PROBES_MAX)
         return all;
     for (struct json_walk w = json_walk_of(filters); json_next(&w);) {
-        const slice info = copies_request(source, "STREAM.INFO",
-                                          json_set(SLICE_LIT("{}"), "subjects_filter", w.value)),
+        const slice info = copies_request_origin_api(source, "STREAM.INFO",
+                                                     json_set(SLICE_LIT("{}"), "subjects_filter", w.value)),
                     counts = json_get(info, "state.subjects");
         if (json_get(info, "state").len == 0 ||
             json_get_int(info, "total") > (int64_t)json_item_count(counts))
@@ -293,16 +293,16 @@ static long long count_unclaimed(slice source, slice origin, risks_planned_filte
     const slice name = json_get_text(source, "name"), own = patterns_of(source, false);
     const slice filters =
         planned != NULL && json_get_text(source, "external.api").len == 0 ? planned(name) : SLICE_EMPTY;
-    const slice consumers = filters.len == 0
-                                ? json_get(copies_request(source, "CONSUMER.LIST", SLICE_EMPTY), "consumers")
-                                : SLICE_EMPTY;
+    const slice consumers =
+        filters.len == 0
+            ? json_get(copies_request_origin_api(source, "CONSUMER.LIST", SLICE_EMPTY), "consumers")
+            : SLICE_EMPTY;
     const int64_t messages = json_get_int(origin, "state.messages"),
-                  of_all =
-                      filters.len > 0
-                          ? count_unmatched(name, messages, filters)
-                          : remainder_of(messages, min_awaited_messages(consumers, SLICE_LIT("[\">\"]"))),
-                  of_own = of_all > 0 ? remainder_of(count_matching(source, origin, own),
-                                                     min_awaited_messages(consumers, own))
+                  of_all = filters.len > 0 ? count_unmatched(name, messages, filters)
+                                           : remainder_of(messages, min_messages_needed_by_consumers(
+                                                                        consumers, SLICE_LIT("[\">\"]"))),
+                  of_own = of_all > 0 ? remainder_of(count_matching_origin_messages(source, origin, own),
+                                                     min_messages_needed_by_consumers(consumers, own))
                                       : 0;
     return of_own < of_all ? of_own : of_all;
 }
@@ -327,7 +327,7 @@ static bool may_hold_sourced_messages(slice info, slice source, slice origin)
 
 /* Returns whether an earlier source of the same origin may have stored the source's messages under other
  * subjects. */
-static bool may_hold_renamed_messages(slice info, slice source, slice origin)
+static bool may_hold_origin_under_other_subjects(slice info, slice source, slice origin)
 {
     const slice filters = patterns_of(source, false);
     for (struct json_walk w = json_walk_of(origins_of(json_get(info, "config"))); json_next(&w);) {
@@ -356,7 +356,7 @@ static bool trims_subjects(slice config)
 }
 
 /* Returns whether the stream may remove unread messages once it holds this many messages and bytes. */
-static bool may_drop(slice config, int64_t messages, int64_t bytes)
+static bool may_drop_unread_messages(slice config, int64_t messages, int64_t bytes)
 {
     return overflows(config, messages, bytes) || trims_subjects(config) ||
            json_get_int(config, "max_age") > 0 || has_word(config, "retention", "interest");
@@ -370,11 +370,12 @@ struct load {
 static void add_new_source_risks(struct risks *r, const struct config_changes *c, slice info, slice source,
                                  bool replaces, struct load *load, risks_planned_filters planned)
 {
-    slice origin = copies_request(source, "STREAM.INFO", SLICE_EMPTY), name = json_get_text(source, "name");
+    slice origin = copies_request_origin_api(source, "STREAM.INFO", SLICE_EMPTY),
+          name = json_get_text(source, "name");
     bool known = origin.len > 0 && api_error(origin) == 0;
     long long held = json_get_int(info, "state.messages"), offered = json_get_int(origin, "state.messages");
-    /* Only a limit on the count is a risk. One on size or age is usual for a site that is set up before its
-     * link, and discards nothing soon. */
+    /* Only a limit on the message count is a risk here. Limits on size or age are usual for a stream that is
+     * created before its origin is reachable, and discard nothing soon. */
     const bool counts = overflows(c->after, INT64_MAX, 0);
     if (!known && !replaces && api_error(origin) != API_STREAM_NOT_FOUND)
         add_risk(
@@ -390,8 +391,8 @@ static void add_new_source_risks(struct risks *r, const struct config_changes *c
                   : (struct load){INT64_MAX, INT64_MAX};
     bool full = overflows(c->after, load->messages, load->bytes);
     long long unclaimed = is_queue(origin) ? count_unclaimed(source, origin, planned) : 0;
-    bool drops = may_drop(c->after, load->messages, load->bytes);
-    count_removed(r, unclaimed);
+    bool drops = may_drop_unread_messages(c->after, load->messages, load->bytes);
+    add_to_removed_message_count(r, unclaimed);
     if (unclaimed > 0)
         add_risk(r, drops ? RISK_REMOVES : RISK_MOVES,
                  "it takes up to %lld messages out of %.*s, where no consumer waits for them%s", unclaimed,
@@ -399,7 +400,7 @@ static void add_new_source_risks(struct risks *r, const struct config_changes *c
     /* A stream that has removed copied messages would copy them again, and deliver them to its consumers a
      * second time. */
     bool again = held > 0 && (may_hold_sourced_messages(info, source, origin) ||
-                              may_hold_renamed_messages(info, source, origin));
+                              may_hold_origin_under_other_subjects(info, source, origin));
     again = again || (replaces && json_get_int(info, "state.last_seq") > held);
     if (again)
         add_risk(r, RISK_REPEATS, "it may copy %.*s of %.*s a second time", CLI_S(amount), CLI_S(name));
@@ -420,7 +421,8 @@ static void add_ended_source_risks(struct risks *r, slice state, bool is_dropped
 {
     long long lag = json_get_int(state, "lag");
     bool fails = json_get(state, "error").len > 0;
-    if ((lag > 0 || fails) && (is_dropped || is_queue(copies_request(state, "STREAM.INFO", SLICE_EMPTY))))
+    if ((lag > 0 || fails) &&
+        (is_dropped || is_queue(copies_request_origin_api(state, "STREAM.INFO", SLICE_EMPTY))))
         add_risk(r, RISK_REMOVES, "it has not copied %s%lld messages of %.*s, which that stream may remove",
                  fails ? "at least " : "", lag, CLI_S(json_get_text(state, "name")));
 }
@@ -472,9 +474,9 @@ static void add_origin_risks(struct risks *r, const struct config_changes *c, sl
                                    !was_mirror && json_index_get(&has_origin, origin_key(w.value)).len == 0);
     }
     const bool has_foreign = json_get(c->after, "mirror").len == 0 &&
-                             copies_has_foreign_subjects(json_get(info, "config")) &&
+                             copies_mirror_has_origin_subjects(json_get(info, "config")) &&
                              json_get_int(state, "messages") > 0;
-    if (has_foreign && copies_promotion_needs_adopt(json_get(info, "config"), c->after))
+    if (has_foreign && copies_promotion_needs_republish(json_get(info, "config"), c->after))
         add_risk(r, RISK_FINAL,
                  "its %lld entries are written again under its own name, so they get new revisions, and "
                  "their TTLs begin again",
@@ -561,7 +563,7 @@ static void add_dead_letter_risks(struct risks *r, const struct config_changes *
               waiting = json_get_int(info, "num_pending");
     bool keeps = slice_eq_str(retention, "limits");
     if (uncopied > 0 && setting_of(c->after, "midge.dead_letter").len == 0) {
-        count_removed(r, uncopied);
+        add_to_removed_message_count(r, uncopied);
         add_risk(r, keeps ? RISK_FINAL : RISK_REMOVES,
                  "it gives up %lld messages whose dead letters are not stored yet%s; to keep them, give it a "
                  "dead-letter subject that a stream takes",
@@ -570,11 +572,11 @@ static void add_dead_letter_risks(struct risks *r, const struct config_changes *
     if (held > 0 && stops_keys(c->before) &&
         (!stops_keys(c->after) ||
          !slice_eq(setting_of(c->before, "midge.order_by"), setting_of(c->after, "midge.order_by")))) {
-        count_removed(r, held);
+        add_to_removed_message_count(r, held);
         add_risk(r, RISK_FINAL, "the keys of %lld held messages may go on without them", held);
     }
     if (waiting > 0 && expiry_of(c->after) < expiry_of(c->before)) {
-        count_removed(r, waiting);
+        add_to_removed_message_count(r, waiting);
         add_risk(r, RISK_FINAL,
                  "those of its %lld waiting messages that are older than %.*s become dead letters", waiting,
                  CLI_S(output_duration(expiry_of(c->after))));
@@ -591,7 +593,7 @@ struct risks risks_of_consumer(const struct config_changes *c, slice info, slice
         r.headline = "lets the server delete it when it is idle";
     }
     if (slice_eq_str(retention, "interest") && risks_filter_narrows(c)) {
-        count_removed(&r, count_unfinished(info));
+        add_to_removed_message_count(&r, count_unfinished(info));
         add_risk(&r, RISK_REMOVES, "the stream removes up to %lld messages that only its old filter needs",
                  count_unfinished(info));
     }
@@ -647,7 +649,7 @@ struct risks risks_of_release(slice info, slice retention)
     /* The info of a consumer that has lost its dead-letter subject does not count the held messages. */
     if (slice_eq_str(retention, "limits") || (held == 0 && json_get(info, "midge_dead_letter").len > 0))
         return r;
-    count_removed(&r, held);
+    add_to_removed_message_count(&r, held);
     add_risk(&r, RISK_REMOVES, "the stream removes %s held messages, and %s",
              held > 0 ? cli_str(cli_format("up to %lld", held)) : "any",
              held > 0 && !stops_keys(json_get(info, "config"))

@@ -56,7 +56,8 @@ struct risks risks_of_release(slice info, slice retention);
 /* Returns whether the risks `now` have a kind that the user has not confirmed, or remove over a tenth more
  * messages, and then says so. The margin lets the prompts end while messages arrive. */
 bool risks_have_grown(const struct risks *confirmed, const struct risks *now, slice title);
-/* Returns whether these kinds of risk need question_confirm. Without a terminal only those in `stops` do. */
+/* Returns whether these kinds of risk need a confirmation. Without a terminal only the kinds in `stops` do.
+ */
 bool risks_need_confirmation(unsigned kinds, unsigned stops);
 /* Prints a warning for each effect. `title` is a text such as "stream ORDERS". */
 void risks_warn(const struct risks *, slice title);
