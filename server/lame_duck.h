@@ -10,8 +10,8 @@
 struct lame_duck {
     struct client_host *host;
     int64_t duration, grace; /* ns */
-    /* An HTTP sender counts as a connection only after its request's head, so the grace period passes even
-     * without connections. */
+    /* The listener takes POSTs. Their senders count as connections only after the request's head, so the
+     * grace period is awaited even without connections. */
     bool takes_posts;
     void (*done)(void *ctx); /* on the first loop: everybody is gone, shut down */
     void *ctx;

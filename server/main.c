@@ -453,7 +453,8 @@ static int check(struct program *p)
     if (o == NULL)
         return 1;
     const char *wrong = settings_check(o, err);
-    if (wrong == NULL && !reloads) /* A reload may renew an expired operator. */
+    if (wrong == NULL &&
+        !reloads) /* A reload skips this check, because it may renew an expired operator JWT. */
         wrong = check_times(p, o, NULL);
     if (wrong != NULL) {
         complain(slice_str(wrong));

@@ -501,7 +501,7 @@ static bool make_loops(struct server *s, char *err)
     s->host.loops = net_loops_new(s->config.env, &config, &rc);
     if (s->host.loops == NULL)
         return server_fail(err, net_loops_error(rc));
-    memory_watch_start(&s->memory_watch, s->host.loops, s->config.log, link_is_link_connection);
+    memory_watch_start(&s->memory_watch, s->host.loops, s->config.log, link_owns_connection);
     s->listener = net_listener_new(s->host.loops, &server_client_listener, s);
     net_listener_set_guard(s->listener, exposure_listener_guard(&s->host, OPT_PORT_NATS));
     if (mqtt_server_is_needed(s->options))

@@ -54,7 +54,8 @@ const char *account_hashes_resolve(slice *subject, const struct hashed_accounts 
     const char *why = NULL;
     if (!account_hashes_subject_has_placeholder(*subject))
         return NULL;
-    /* A hash is shorter than the {{...}} token that it replaces, so the result and its NUL fit. */
+    /* A hash is shorter than the {{...}} token that it replaces, so this has room for the result and its NUL.
+     */
     uint8_t *room = arena_alloc(arena, subject->len + 1);
     if (room == NULL)
         return "out of memory";

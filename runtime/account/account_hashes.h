@@ -7,17 +7,16 @@
 #include "account/share.h"
 #include "base/arena.h"
 
-/* The accounts whose hashes replace the three {{...}} functions. An empty name disables its function. */
+/* The accounts whose hashes replace the three placeholders. An empty name disables its placeholder. */
 struct hashed_accounts {
     slice own, exporter, remote;
 };
 
-/* Resolves *subject, which may then point into the arena. Returns NULL, or a static text that says why a
- * function is not resolved. Its token then becomes `*`, so that a deny list fails closed. */
+/* Replaces the placeholders in *subject, which may then point into the arena. Returns NULL, or a static error
+ * text. An unresolved placeholder becomes `*`, so that a deny list fails closed. */
 const char *account_hashes_resolve(slice *subject, const struct hashed_accounts *, struct arena *);
 /* Resolves the subjects of an import. Returns NULL or an error text, as account_hashes_resolve does. */
 const char *import_resolve_hashes(struct import_config *, slice importer, struct arena *);
-/* Returns whether a token of the subject has the form {{...}} of a function. */
 bool account_hashes_subject_has_placeholder(slice subject);
 
 #endif

@@ -335,7 +335,7 @@ bool accounts_has_callout_service(const struct accounts *t, const struct account
            (t->callout->account.len == 0 ? a == t->accounts[0] : slice_eq(a->name, t->callout->account));
 }
 
-static bool add_callout_defaults(struct builder *b)
+static bool compile_callout_permissions(struct builder *b)
 {
     struct accounts *t = b->t;
     if (t->callout == NULL)
@@ -357,7 +357,7 @@ static bool add_callout_defaults(struct builder *b)
     return true;
 }
 
-struct permissions *accounts_callout_defaults(const struct accounts *t, const struct account *a)
+struct permissions *accounts_callout_permissions(const struct accounts *t, const struct account *a)
 {
     const struct name_entry *e = t->callout == NULL ? NULL : name_index_at(&t->account_index, a->name);
     return e == NULL ? NULL : t->callout_defaults[e->at];
@@ -481,7 +481,7 @@ struct accounts *accounts_new(const struct accounts_config *cfg, struct accounts
     t->bytes = must_malloc(bytes_needed(cfg));
     t->refused = cfg->refused;
     t->proxies = proxies_new(cfg->proxies, cfg->proxy_count, cfg->refused);
-    if (!add_accounts(&b) || !add_sharing(&b) || !add_users(&b) || !add_callout_defaults(&b)) {
+    if (!add_accounts(&b) || !add_sharing(&b) || !add_users(&b) || !compile_callout_permissions(&b)) {
         accounts_free(t, r);
         return NULL;
     }

@@ -56,8 +56,7 @@ struct account_config {
     slice trace_dest;   /* for messages with W3C trace headers; may be empty */
     int trace_sampling; /* percent of them */
     struct jwt *claims; /* operator mode: that describe it; the table takes a reference */
-    /* The permissions for OIDC rules and auth callout users that have none, or NULL. The configured users
-     * have them already. */
+    /* The permissions of OIDC and auth callout users that have none of their own, or NULL. */
     const struct permissions_config *default_permissions;
 };
 
@@ -199,7 +198,7 @@ struct jwt *accounts_claims(const struct accounts *t, slice account);
 const struct callout_config *accounts_callout(const struct accounts *t);
 /* Returns the permissions of a user of the configured auth callout whose JWT has none, in an account of the
  * table. The table owns them. NULL allows everything. */
-struct permissions *accounts_callout_defaults(const struct accounts *t, const struct account *a);
+struct permissions *accounts_callout_permissions(const struct accounts *t, const struct account *a);
 /* The configured OIDC issuers, or NULL. They are valid until epoch_leave, if `t` came from accounts_now. */
 const struct oidc_config *accounts_oidc(const struct accounts *t);
 /* The name that people gave an account, for the log and monitoring: else its own. */
@@ -232,9 +231,7 @@ bool accounts_moved(const struct accounts *t, slice user, slice nkey, const stru
 /* The connection came through this proxy (NULL or empty: none), which is not trusted any more. Its
  * authentication says so, wherever its user is now. */
 bool accounts_distrusts(const struct accounts *t, const char *proxy);
-/* Returns whether logins may use every algorithm of the set. */
 bool accounts_allow_algorithms(const struct accounts *t, unsigned algorithms);
-/* Returns whether the configured auth callout service runs in this account. */
 bool accounts_has_callout_service(const struct accounts *t, const struct account *a);
 
 bool accounts_has_users(const struct accounts *t);

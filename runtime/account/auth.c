@@ -118,8 +118,7 @@ static bool same_bytes(slice a, slice b)
     return differ == 0;
 }
 
-/* Leaves AUTH_OK in `a` if the client has given one of the two passwords. The comparison happens at once or
- * in a job. An empty `second` does not count. */
+/* Compares `given` with both passwords, at once or in a job. An empty `second` does not count. */
 static enum auth_verdict check_passwords(struct auth *a, slice first, slice second, slice given,
                                          struct epoch_reader *r)
 {
@@ -209,8 +208,8 @@ static void free_nonce_signature(struct auth *a)
 /* [job] */
 static bool has_signed_nonce(const struct auth *a, slice key)
 {
-    return nkey_verify_for(key, a->is_leaf ? NKEY_FOR_LEAF : NKEY_FOR_CLIENT,
-                           slice_make(a->nonce, a->nonce_len), a->sig);
+    return nkey_verify_for_purpose(key, a->is_leaf ? NKEY_FOR_LEAF : NKEY_FOR_CLIENT,
+                                   slice_make(a->nonce, a->nonce_len), a->sig);
 }
 
 static enum auth_verdict check_signature(struct auth *a, const struct accounts *t,
@@ -869,7 +868,7 @@ void auth_cancel(struct auth *a, struct epoch_reader *r)
 slice auth_verified_name(const struct auth *a, const struct accounts *t)
 {
     const struct jwt *user = a->login.user;
-    /* A JWT from an auth callout has a key for only one connection, so that key names no user. */
+    /* A callout's JWT has a key that is made for one connection, so that key is not used as the name. */
     if (user != NULL)
         return user->name.len > 0 || a->login.called_out ? user->name : user->subject;
     if (a->reason == AUTH_OIDC)

@@ -191,7 +191,7 @@ bool auth_password_digest(const struct auth *a, uint8_t digest[AUTH_DIGEST]);
 uint64_t auth_tenant(const struct auth *a);
 /* Returns whether auth_work has found the password right. */
 bool auth_work_passed(const struct auth *a);
-/* Replaces auth_work for credentials that have passed before. `is_second` is the earlier result. */
+/* Replaces auth_work for credentials that were verified before. `is_second`: by the second password. */
 void auth_pass_work(struct auth *a, bool is_second);
 
 /* [loop, online] After the work. `t` is the current table. */

@@ -83,7 +83,7 @@ static enum share_response response_of(slice type)
                                            : SHARE_SINGLETON;
 }
 
-/* Returns the subject with the hashes of its accounts, or an empty slice if a function cannot be resolved. */
+/* Replaces the account-hash placeholders in the subject. Returns an empty slice if one is unresolved. */
 static slice resolved(const struct claimed_world *w, slice subject, slice own, slice exporter)
 {
     const struct hashed_accounts names = {.own = own, .exporter = exporter};
@@ -201,7 +201,7 @@ static bool convert_imports(struct claimed_world *w, const struct jwt *t, struct
 
 /* ---- mappings ---- */
 
-/* A subject whose function cannot be resolved becomes empty, which mapping_check refuses. */
+/* A subject with an unresolved account-hash placeholder becomes empty, which mapping_check refuses. */
 static bool convert_mapping(struct claimed_world *w, slice account, const struct claim_mapping *m,
                             struct mapping_config *to)
 {
@@ -249,8 +249,8 @@ bool claimed_mappings_check(const struct jwt *t, char err[MAPPING_ERROR_MAX])
     return ok;
 }
 
-static bool convert_stamp_subject_tags(struct claimed_world *w, const struct jwt *t,
-                                       struct account_config *out)
+static bool read_stamped_subjects_from_tags(struct claimed_world *w, const struct jwt *t,
+                                            struct account_config *out)
 {
     slice *subjects = arena_array(w->arena, t->tags.count + 1, sizeof *subjects);
     out->stamped = (struct stamped_subjects){.subjects = subjects, .ignores_case = true};
@@ -263,7 +263,7 @@ bool claimed_account(struct claimed_world *w, struct jwt *t, struct account_conf
 {
     *out = (struct account_config){.name = t->subject, .nkey = t->subject, .claims = t};
     convert_limits(&t->account, out);
-    if (!convert_stamp_subject_tags(w, t, out))
+    if (!read_stamped_subjects_from_tags(w, t, out))
         return false;
     if (t->account.has_trace && codec_subject_is_destination(t->account.trace.destination)) {
         int64_t sampling = t->account.trace.sampling;

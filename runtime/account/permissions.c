@@ -55,7 +55,7 @@ static bool is_own_inbox(slice entry)
            (!slice_starts(entry, SLICE_LIT("_INBOX.")) || permissions_is_single_inbox_pattern(entry));
 }
 
-/* Compiles the wanted entries of a valid list. Without any, *out stays NULL. */
+/* The list must be valid. If no entry is wanted, *out stays NULL. */
 static void compile_selected_entries(const struct permission_list *list, bool (*is_wanted)(slice entry),
                                      bool with_queues, struct subject_set **out)
 {
@@ -197,7 +197,7 @@ static int64_t or_default(int64_t value, int64_t fallback)
 }
 
 /* Peers and stored rules treat an empty allow list as a missing one, so a deny entry replaces it. */
-static struct permission_rules rules_with_explicit_deny(struct permission_rules rules)
+static struct permission_rules replace_empty_allow_by_deny_all(struct permission_rules rules)
 {
     static const struct permission_entry everything = {{(const uint8_t *)">", 1}, {NULL, 0}};
     if (rules.restricted && rules.allow.count == 0)
@@ -218,8 +218,8 @@ struct permissions *permissions_new(const struct permissions_config *cfg, slice 
     p->response_ns = or_default(cfg->response_ns, PERMISSIONS_RESPONSE_NS_DEFAULT);
     p->seed = cfg->seed;
     struct permissions_config shown = *cfg;
-    shown.publish = cfg->responses ? cfg->publish : rules_with_explicit_deny(cfg->publish);
-    shown.subscribe = rules_with_explicit_deny(cfg->subscribe);
+    shown.publish = cfg->responses ? cfg->publish : replace_empty_allow_by_deny_all(cfg->publish);
+    shown.subscribe = replace_empty_allow_by_deny_all(cfg->subscribe);
     struct permission_rules publish = shown.publish, subscribe = shown.subscribe;
     publish.restricted = publish.restricted || cfg->responses;
     if (!compile_rules(&publish, &p->publish, bad) || !compile_rules(&subscribe, &p->subscribe, bad) ||
@@ -315,9 +315,8 @@ slice permissions_find_deny(const struct permissions *p, bool publish, slice pat
     return find_overlap(spares_servers ? r->deny_data : r->deny, pattern);
 }
 
-/* Returns whether the entry overlaps a pattern with a domain. An entry such as "$JS.ACK.>" does not, because
- * its second token is a word of JetStream and not a domain. */
-static bool overlaps_in_domain(slice entry, slice pattern)
+/* An entry such as "$JS.ACK.>" never overlaps, because its second token is not a JetStream domain. */
+static bool overlaps_domain_api_pattern(slice entry, slice pattern)
 {
     static const char *const beside_api[] = {"$JS.ACK.", "$JS.FC.", "$JS.EVENT.", "$JS.SNAPSHOT.",
                                              "$JS.API."};
@@ -332,7 +331,7 @@ bool permissions_allow_api_of_some_domain(const struct permissions *p, slice pat
 {
     return permissions_publish_some(p, pattern) &&
            (p == NULL || p->publish.allow == NULL ||
-            subject_set_find_if(p->publish.allow, pattern, SLICE_EMPTY, overlaps_in_domain).len > 0);
+            subject_set_find_if(p->publish.allow, pattern, SLICE_EMPTY, overlaps_domain_api_pattern).len > 0);
 }
 
 bool permissions_publish_some(const struct permissions *p, slice pattern)
@@ -349,9 +348,9 @@ bool permissions_publish_as(const struct permissions *p, slice subject, slice lo
              subject_set_overlaps(p->publish.deny, subject, SLICE_EMPTY));
 }
 
-/* Returns whether the allow list covers a request with the filter "$O.BUCKET.M.>", by which clients list an
- * object store. An object's name is one token there, so an entry that ends with "M.*" covers it. */
-static bool allows_object_store_listing(const struct compiled_rules *r, slice subject, slice queue)
+/* Clients list an object store with the filter "$O.BUCKET.M.>". An object's name is one token there, so an
+ * allow entry that ends with "M.*" covers that filter. */
+static bool may_list_objects_of_bucket(const struct compiled_rules *r, slice subject, slice queue)
 {
     char text[1024];
     if (r->allow == NULL || subject.len > sizeof text || subject.len < 4 ||
@@ -371,7 +370,7 @@ bool permissions_reads_too_much(const struct permissions *p, bool publish, slice
     if (p == NULL || !permissions_is_wildcard_read(subject))
         return false;
     const struct compiled_rules *r = publish ? &p->publish : &p->subscribe;
-    return !allows_all(r, subject, queue) && !allows_object_store_listing(r, subject, queue);
+    return !allows_all(r, subject, queue) && !may_list_objects_of_bucket(r, subject, queue);
 }
 
 bool permissions_publish_static(const struct permissions *p, slice subject)
@@ -479,8 +478,7 @@ bool permissions_is_single_inbox_pattern(slice pattern)
            !(codec_subject_token(&rest, &token) && codec_subject_has_wildcard(token));
 }
 
-/* Returns whether the deny list covers only a part of the subscription, whose deliveries are then filtered.
- * The entry `foo.*` matches the text `foo.>`, but not all of its subjects. */
+/* Deliveries to such a subscription are filtered. The entry `foo.*` denies only a part of `foo.>`. */
 static bool is_denied_in_part(const struct permissions *p, slice subject, slice queue)
 {
     return subject.len > 0 && subject.ptr[subject.len - 1] == '>' && codec_subject_has_wildcard(subject) &&
@@ -574,8 +572,8 @@ bool permissions_begins_with_wildcard(slice pattern)
     return slice_eq_str(pattern, ">") || slice_eq_str(pattern, "*") || slice_starts(pattern, SLICE_LIT("*."));
 }
 
-/* A leading wildcard normally stands for an application's token. It cannot match the servers' own subjects if
- * the second token is in lower case. Streams store inboxes only under a literal first token. */
+/* A leading wildcard normally stands for an application's token. Deny entries for the servers' own subjects
+ * and for inboxes are then skipped if `is_vague` is set or the second token is in lower case. */
 slice permissions_find_deny_for_stored_subjects(const struct permissions *p, slice pattern, bool is_vague)
 {
     slice rest = pattern, first, second = SLICE_EMPTY;

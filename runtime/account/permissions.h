@@ -92,7 +92,7 @@ void permissions_cache_free(struct permissions_cache *c);
 bool permissions_publish(const struct permissions *p, struct permissions_cache **cache, slice subject);
 /* [any] Returns whether one allow entry covers the whole pattern, and no deny entry overlaps it. */
 bool permissions_publish_all(const struct permissions *p, slice pattern);
-/* [any] Returns whether the publish allow list covers the pattern. It ignores the deny list. */
+/* [any] The deny list is ignored. */
 bool permissions_publish_allow_covers(const struct permissions *p, slice pattern);
 /* [any] Returns an entry of the publish or subscribe deny list that overlaps the pattern, or an empty slice.
  * `spares_servers` skips the entries for inboxes and the servers' own subjects, such as "$SYS.>". The
@@ -124,8 +124,7 @@ bool permissions_reserved_reply(slice reply);
 
 /* ---- responses ---- */
 
-/* Reply subjects that a connection may answer or pass on. Guarded by the connection's lock. Start with {0}.
- */
+/* The reply subjects that a connection may answer or pass on, under its lock. Start with {0}. */
 struct permissions_replies {
     struct table table;                        /* private: hashed with the seed of the permissions ... */
     size_t bytes;                              /* of the subjects */
@@ -138,7 +137,6 @@ void permissions_replies_free(struct permissions_replies *r);
 /* Are responses tracked for these permissions? */
 bool permissions_tracks_replies(const struct permissions *p);
 
-/* [any] Returns whether permissions_note_reply would record the reply subject. p may be NULL. */
 bool permissions_would_record_reply(const struct permissions *p, slice reply);
 
 /* [any, under the connection's lock] Records that the connection receives a message with this reply subject,
@@ -182,7 +180,6 @@ bool permissions_is_single_inbox_pattern(slice pattern);
     "other users share the inboxes, so a subscription there needs a literal second token: for a wider one, " \
     "allow a prefix such as \"_INBOX_name.>\" in subscribe"
 
-/* [any] Returns whether there is a deny list for subscribing. */
 bool permissions_have_subscribe_deny(const struct permissions *p);
 /* [any] Returns whether the subscribe deny list has an entry without a queue that covers more than inboxes
  * and the servers' own subjects. */
@@ -226,7 +223,7 @@ bool permissions_deny_stored_subject(const struct permissions *p, slice subject,
  * a leading wildcard does not stand for inboxes or the servers' own subjects. The permissions own the result.
  */
 slice permissions_find_deny_for_stored_subjects(const struct permissions *p, slice pattern, bool is_vague);
-/* [any] Returns whether an entry of `reply_subjects` overlaps the pattern. */
+/* [any] Returns whether an entry of the user's `reply_subjects` setting overlaps the pattern. */
 bool permissions_overlap_reply_subjects(const struct permissions *p, slice pattern);
 bool permissions_begins_with_wildcard(slice pattern);
 
@@ -238,8 +235,7 @@ enum { PERMISSIONS_RULE_TEXT = 256 };
  * `deny entry "a.>"`. Returns `text` or a constant. Takes time in proportion to the deny list. */
 const char *permissions_rule(const struct permissions *p, bool publish, slice subject, slice queue,
                              char text[PERMISSIONS_RULE_TEXT]);
-/* [any] Returns the text of the rule that lets the user publish on the subject, such as `allow entry "a.>"`.
- * p must not be NULL. */
+/* [any] Returns a text such as `allow entry "a.>"`. p must not be NULL. */
 const char *permissions_describe_publish_allow_rule(const struct permissions *p, slice subject,
                                                     char text[PERMISSIONS_RULE_TEXT]);
 

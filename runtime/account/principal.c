@@ -33,8 +33,7 @@ void principal_set_permissions(struct principal *p, struct outbox *o, struct per
     outbox_lock(o);
     p->perms = perms;
     p->denies_reading = permissions_have_subscribe_deny(perms);
-    /* The connection may still answer or pass on the requests that it has received, unless it gains or loses
-     * allow_responses. */
+    /* The recorded reply subjects stay valid, unless the connection gains or loses allow_responses. */
     if (perms == NULL || permissions_tracks_replies(perms) != permissions_tracks_replies(old))
         permissions_replies_free(&p->replies);
     outbox_unlock(o);
@@ -290,7 +289,7 @@ static bool callout_holds(const struct principal *p, const struct accounts *t, c
            accounts_allow_algorithms(t, login->user->algorithms) && !lacks_proxy(t, login->claimed) &&
            accounts_find(t, p->account->name) == p->account &&
            (claimed_has_rules(&login->user->user.limits.permissions) ||
-            are_permissions_equal(p->perms, accounts_callout_defaults(t, p->account)));
+            are_permissions_equal(p->perms, accounts_callout_permissions(t, p->account)));
 }
 
 /* Returns whether the account of a user JWT still has the claims by which that JWT was judged. A reload may

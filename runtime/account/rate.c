@@ -109,7 +109,7 @@ static bool keep_if_used(void *now, struct table_link *link)
     return false;
 }
 
-/* Returns the user's bucket, and counts one more gate that uses it. The caller holds the lock. */
+/* Returns the user's token bucket, and counts one more connection that uses it. The caller holds the lock. */
 static struct user_bucket *join_user(struct rate_buckets *b, slice name, int64_t now)
 {
     struct user_bucket *u = table_get(&b->users, name);

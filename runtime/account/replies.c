@@ -1,5 +1,4 @@
-/* Records the reply subjects that a connection has received, and so may respond to (allow_responses) or
- * forward. */
+/* Records the reply subjects that a connection has received, and so may respond to or forward. */
 #include "account/permissions_private.h"
 
 #include "base/duration.h"
@@ -105,8 +104,7 @@ static void renew(const struct permissions *p, struct permissions_replies *r, st
     list_add(r, e);
 }
 
-/* Returns whether the reply subject is a usual inbox, which a user without allow_responses may name anyway.
- */
+/* Returns whether the reply subject is an inbox that a user without allow_responses may always use. */
 static inline bool is_ordinary_inbox(const struct permissions *p, slice reply)
 {
     return !p->responses && p->names_shared_inbox && slice_starts(reply, SLICE_LIT("_INBOX."));
@@ -143,7 +141,7 @@ static __attribute__((noinline)) void note(const struct permissions *p, struct p
     r->bytes += reply.len;
 }
 
-/* Most requests return at the first condition, so the rest is in a function of its own. */
+/* The slow path is a separate function, because most requests return at the first condition. */
 void permissions_note_reply(const struct permissions *p, struct permissions_replies *r, slice reply,
                             int64_t now)
 {

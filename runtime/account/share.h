@@ -139,8 +139,8 @@ struct share {
     size_t stream_count;
 };
 
-/* A quick filter by the first byte of the subject, which must not be empty. Returns false if no service
- * import can match. It ignores the imports that every account has from the system account. */
+/* The subject must not be empty. Only its first byte is tested, and the imports that every account has from
+ * the system account are ignored. */
 static inline bool share_may_match_service_import(const struct share *s, slice subject)
 {
     return (s->import_initials >> (subject.ptr[0] & 63) & 1) != 0;

@@ -238,7 +238,7 @@ static ssize_t lasting_pread(struct disk_file *file, void *buf, size_t len, uint
 }
 
 /* Unlike the other calls, this read fails for an unlinked file, whose path may now name another file. */
-static ssize_t lasting_pread_cached(struct disk_file *file, void *buf, size_t len, uint64_t at)
+static ssize_t budgeted_file_pread_cached(struct disk_file *file, void *buf, size_t len, uint64_t at)
 {
     struct lasting_file *f = file_of(file);
     const ssize_t n =
@@ -487,7 +487,7 @@ static const struct disk_ops budgeted_ops = {
     .open = budgeted_open,
     .close = lasting_close,
     .pread = lasting_pread,
-    .pread_cached = lasting_pread_cached,
+    .pread_cached = budgeted_file_pread_cached,
     .pwritev = lasting_pwritev,
     .truncate = lasting_truncate,
     .reserve = lasting_reserve,

@@ -56,7 +56,6 @@ bool descriptors_sync_next(struct disk *);
  * fsync. */
 size_t descriptors_held(struct disk *);
 size_t descriptors_kept(struct disk *);
-/* Returns true if the disk has a budget, and less than half of it is held. */
 bool descriptors_is_budget_under_half_used(struct disk *);
 /* Returns the present budget, or SIZE_MAX for a disk without one. */
 size_t descriptors_budget(struct disk *);

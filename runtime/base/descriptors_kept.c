@@ -92,7 +92,7 @@ void kept_attach(struct lasting_file *f, struct disk_file *opened)
     struct budgeted_disk *d = f->disk;
     struct disk_file *kept = NULL;
     pthread_mutex_lock(&d->lock);
-    /* A disposable file takes over no descriptor that awaits an fsync, because it would not keep it. */
+    /* A disposable file must not take over a descriptor that awaits an fsync, or that fsync would be lost. */
     struct lasting_file *former = f->flags & DISK_DISPOSABLE ? NULL : next_alias(f, NULL);
     while (former != NULL && former->kept == NULL)
         former = next_alias(f, former);
@@ -192,7 +192,6 @@ bool kept_has_error(struct budgeted_disk *d, const char *path)
     return found;
 }
 
-/* Returns true if a shared sync has succeeded since the file's last write. */
 static bool is_covered_by_shared_sync(const struct lasting_file *f)
 {
     const struct shared_sync *s = &f->disk->shared;

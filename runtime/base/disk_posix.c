@@ -220,8 +220,8 @@ static bool is_refusal(int error)
     return error == EINVAL || error == EOPNOTSUPP || error == ENOSYS || error == EPERM || error == EINTR;
 }
 
-/* Returns whether the file system is known to make a write with RWF_DSYNC durable. FUSE with direct I/O only
- * passes a flag to its daemon, which most daemons ignore, and other remote file systems may do the same. */
+/* FUSE with direct I/O only passes RWF_DSYNC to its daemon, which most daemons ignore. Other remote file
+ * systems may do the same. */
 static bool is_rwf_dsync_reliable(struct posix_file *f)
 {
     static const uint32_t known[] = {0xef53 /* ext4 */,     0x58465342 /* XFS */, 0x9123683e /* Btrfs */,

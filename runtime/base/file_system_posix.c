@@ -1,4 +1,3 @@
-/* syncfs on Linux (file_system.h). */
 #include "base/blocking.h"
 #include "base/disk_posix_private.h"
 #include "base/file_system.h"
@@ -41,8 +40,7 @@ static uint64_t dirty_kib(void)
     return line != NULL ? strtoull(line + strlen("\nDirty:"), NULL, 10) : 0;
 }
 
-/* Without a journal, ext4 writes its metadata after syncfs has flushed the device. The fsync flushes again.
- */
+/* ext4 without a journal writes metadata after syncfs has flushed the device, so an fsync follows. */
 static int sync_file_system_if_faster(struct file_system *f, size_t fsyncs)
 {
     blocking_sync("syncfs");

@@ -19,8 +19,7 @@ static inline slice header_lines_next(slice *rest)
     return line;
 }
 
-/* Returns whether a line of the block follows a bare LF. Streams and guards take such a line for a part of
- * the value before it, so no copy may turn it into a header of its own. */
+/* Streams and guards take such a line for a part of the previous value, so no copy may make it a header. */
 static inline bool header_line_follows_bare_lf(slice block, slice line)
 {
     return line.ptr > block.ptr && (line.ptr - block.ptr < 2 || line.ptr[-2] != '\r');

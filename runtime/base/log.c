@@ -150,7 +150,7 @@ static bool fn_write(struct log_sink *s, const struct log_line *line)
 
 /* ---- the line of a failed allocation ---- */
 
-/* A failed allocation ends every server of the process, so the list of logs to notify is global. */
+/* A failed allocation ends every server in the process, so one global list has the logs that report it. */
 static pthread_mutex_t subscribers_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct log_impl *subscribers;
 
@@ -205,7 +205,7 @@ void log_subscribe_to_failure(struct log *l)
     i->next_subscriber = subscribers;
     subscribers = i;
     pthread_mutex_unlock(&subscribers_lock);
-    must_set_reporter(report_failure);
+    must_set_failure_logger(report_failure);
 }
 
 /* ---- the object -----------------------------------------------------------------------------------------

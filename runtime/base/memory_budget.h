@@ -115,8 +115,8 @@ static inline int64_t memory_budget_window(const struct memory_budget *b, int64_
     int64_t most = b == NULL ? usual : b->limit >> (p == MEMORY_AMPLE ? 5 : p < MEMORY_EXHAUSTED ? 8 : 11);
     return most < usual ? most : usual;
 }
-/* Returns the bytes that the queues of all streams share. Near the limit this is less than the backlog from
- * which publishes are refused, so that slowed publishers are never refused. */
+/* Near the memory limit the result is below the queue size at which publishes are refused, so that publishers
+ * are slowed rather than refused. */
 static inline int64_t memory_budget_stream_queue_bytes(const struct memory_budget *b)
 {
     int p = atomic_load_explicit(&b->soft_pressure, memory_order_relaxed);
@@ -136,10 +136,8 @@ static inline int64_t memory_budget_ceiling(const struct memory_budget *b)
 /* Returns true if the server may store `bytes` more bytes that it cannot free under pressure, such as a
  * message of a memory stream. */
 bool memory_budget_admits(const struct memory_budget *, int64_t bytes);
-/* Returns true if the server may take a connection or subscription of about `bytes`, which then count toward
- * the next measurement. */
+/* `bytes` estimates the new connection or subscription, and counts toward the next measurement. */
 bool memory_budget_admits_client(struct memory_budget *, int64_t bytes);
-/* Returns true if the index of a file stream may take another subject. */
 bool memory_budget_admits_subject(const struct memory_budget *);
 /* Returns true if a delivery of `bytes` bytes should wait until the outboxes have drained, even if the
  * recipient's outbox has no backlog. Without backlogs it returns false, so a message of any size is delivered

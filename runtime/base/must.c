@@ -21,7 +21,7 @@ bool must_is_failing(void)
     return atomic_load(&failing);
 }
 
-void must_set_reporter(bool (*report)(const char *line))
+void must_set_failure_logger(bool (*report)(const char *line))
 {
     atomic_store(&reporter, report);
 }
@@ -53,7 +53,7 @@ void must_fail(size_t size)
     abort();
 }
 
-void must_set_reserve(void (*use)(bool on))
+void must_set_memory_reserve_hook(void (*use)(bool on))
 {
     atomic_store(&reserve, use);
 }

@@ -30,10 +30,9 @@ MUST_RETURN [[gnu::format(printf, 1, 2)]] char *must_printf(const char *format, 
 /* Ends the process, because `size` bytes could not be allocated. A size of 0 stands for an unknown one. */
 [[noreturn]] void must_fail(size_t size);
 
-/* Returns true once a thread has called must_fail. */
 bool must_is_failing(void);
 /* Sets the function that logs the line of must_fail, which calls it once. It must not allocate, and returns
  * true if the line has gone to standard error. */
-void must_set_reporter(bool (*report)(const char *line));
+void must_set_failure_logger(bool (*report)(const char *line));
 
 #endif

@@ -9,6 +9,6 @@
 
 /* After an allocation has failed, its thread calls `use(true)`, tries once more, and calls `use(false)` if
  * that has succeeded. `use` must not allocate. */
-void must_set_reserve(void (*use)(bool on));
+void must_set_memory_reserve_hook(void (*use)(bool on));
 
 #endif

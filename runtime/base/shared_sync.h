@@ -1,7 +1,7 @@
 /* shared_sync.h: lets one sync of a whole file system stand in for the fsyncs of many files.
  *
- * A writer takes a *ticket* after its write. Whoever has many fsyncs to do offers them to shared_sync_run,
- * and then leaves out those for which shared_sync_covers returns true. All others are done as usual, such as
+ * A writer takes a *ticket* after its write. A caller with many fsyncs offers them to shared_sync_run, and
+ * then leaves out those for which shared_sync_covers returns true. All others are done as usual, such as
  * those of a stream that is a link to another file system. After any failed sync nothing is shared any more,
  * because only the fsync of each file tells whose writes are lost.
  *

@@ -364,7 +364,7 @@ void client_settings_changed(struct client *c)
     apply_settings(c, client_settings(c->host));
     if (!client_has_deny_list_for_stored_messages(c))
         return;
-    receivers_announce_denials(client_delivery(c));
+    receivers_announce_deny_lists(client_delivery(c));
     if (c->subs.count > 0)
         receivers_invalidate_survey_replies(client_delivery(c));
 }

@@ -106,7 +106,6 @@ bool client_flush_backlog(struct client *c);
  * The caller then asks again later. */
 bool client_retire(struct client *c);
 bool client_is_retiring(const struct client *c);
-/* Returns whether an HTTP sender has begun a request, and has not got its response. */
 bool client_has_open_request(const struct client *c);
 
 #endif

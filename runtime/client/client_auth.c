@@ -144,7 +144,7 @@ static void on_callout_result(void *ctx, struct client_callout_result *r)
     c->auth = NULL;
     apply_callout_result(c, t, r);
     t->refusal = r->reason;
-    /* For HTTP, an auth callout without a reply counts as overload, as webhooks do not retry a refusal. */
+    /* Webhook senders do not retry a refusal, so for HTTP an unanswered auth callout counts as overload. */
     t->overloaded =
         r->overloaded || (c->kind == CLIENT_HTTP && r->verdict != LOGIN_OK && r->reason[0] == '\0');
     finish_attempt(c, t);
@@ -593,7 +593,7 @@ bool client_gate(struct client *c, slice in)
     if (c->connected || !codec_client_at_verb(&c->parser))
         return true;
     const bool is_connect = in.len > 0 && (in.ptr[0] == 'C' || in.ptr[0] == 'c');
-    if (is_connect) /* The limit also holds where no login is required. */
+    if (is_connect) /* max_connect_line also applies where no login is required. */
         c->parser.max_control_line = client_settings(c->host)->max_connect_line;
     if (is_connect || !c->auth_required || c->authenticated)
         return true;

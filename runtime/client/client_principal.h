@@ -16,8 +16,7 @@ static inline struct account *client_account(const struct client *c)
     return c->principal.account;
 }
 
-/* [its loop, or any loop under the outbox lock] Returns the name or key of the client's user, which may be
- * empty. */
+/* [its loop, or any loop under the outbox lock] Returns the user's name or key, which may be empty. */
 slice client_user_name(const struct client *c);
 
 /* The largest message in bytes that the server, the account and the user allow; UINT32_MAX: no limit. */
@@ -72,7 +71,7 @@ bool client_may_receive(struct client *c, const struct delivery *d, struct accou
  * a message on the subject, which may be another user's inbox (permissions_inbox_may_be_foreign). */
 bool client_is_pattern_too_wide_for_inbox(const struct client *c, slice pattern, slice subject);
 
-/* [its loop, or any loop under the outbox lock] Returns whether the deny list also covers stored messages. */
+/* [its loop, or any loop under the outbox lock] */
 static inline bool client_has_deny_list_for_stored_messages(const struct client *c)
 {
     return c->principal.denies_reading &&

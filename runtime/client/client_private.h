@@ -79,7 +79,6 @@ static inline bool client_checks_each_publish(const struct client *c)
     return c->principal.rate != NULL || c->retired_at != 0;
 }
 size_t client_bytes(struct net_conn *conn, slice in);
-/* Pauses the connection if a receiver of its last message is congested. */
 void client_apply_backpressure(struct client *c);
 void client_sunk(struct net_conn *conn);
 void client_events_free(struct client *c);
@@ -123,7 +122,6 @@ void client_unbind(struct client *c);
 void client_identity(struct client *c, char text[AUTH_NOTE_MAX]);
 void client_settings_changed(struct client *c);
 bool client_bind(struct client *c, struct account *account, struct permissions *perms);
-/* Applies the rate limits of the client's account and user (principal_set_rate). */
 void client_set_rate(struct client *c, const struct principal_user *user);
 
 /* client_callout.c */
@@ -187,7 +185,6 @@ bool client_pub_line(struct client *c, const struct codec_client_pub *pub, slice
 /* Publish; payload has CRLF behind it. `body` (may be NULL) is where the payload stands. */
 void client_publish_now(struct client *c, const struct codec_client_pub *pub, slice payload,
                         struct body *body);
-/* Forgets the publish that waits for a peer's verdict, if there is one. */
 void client_drop_waiting_publish(struct client *c);
 /* Publishes the next messages of `in` as one train (delivery/train.h), as far as they share their receivers
  * and need no check of their own. Advances `in` past them, and returns their number. */
@@ -223,7 +220,6 @@ void client_trace_delivery(struct client *to, const struct sub *sub, const struc
 
 /* ---- client_pub.c: messages of the server for one client ---- */
 
-/* Returns whether the client has a plain subscription that covers the subject. */
 bool client_subscribes_to(struct client *c, slice subject);
 /* Sends a message to this client alone: to its subscription that covers the subject, or with the sid 0. */
 void client_reply_directly(struct client *c, slice subject, slice data);

@@ -53,7 +53,7 @@ struct pending_pub {
 struct client_speech {
     /* Parses received bytes, and returns how many it has consumed, like net_conn_handler.bytes. */
     size_t (*bytes)(struct client *c, slice in);
-    /* Optional. The login has succeeded, and the client is bound to its account. */
+    /* Optional. Is called when the login has succeeded, and the client is bound to its account. */
     void (*let_in)(struct client *c);
     void (*refused)(struct client *c); /* Optional. The login was refused. The client is closed next. */
     /* Optional. Gets the text of each -ERR that a NATS client would get. */

@@ -76,7 +76,7 @@ static __attribute__((noinline)) void send_no_responders(struct client *c, slice
 
 /* ---- checks ---- */
 
-/* Returns whether tools publish on this subject without knowing whether their user may. */
+/* Returns whether tools publish on this subject just to find out whether their user is allowed to. */
 static bool is_probe(slice subject)
 {
     return slice_starts(subject, SLICE_LIT("$SYS.")) || api_guard_is_call(subject);
@@ -369,8 +369,8 @@ static inline bool may_be_api_request(const struct client *c, const struct share
     return subject.len > 0 && targets_may_be_api_request(client_delivery(c), &c->principal, share, subject);
 }
 
-/* Returns whether the reply subject is an inbox although the user may not subscribe to anything. Client
- * libraries set one anyway, so the message is published without its reply subject. */
+/* Client libraries set an inbox even if the user may not subscribe, so the server drops that reply subject.
+ */
 static bool is_reply_inbox_of_publish_only_user(const struct client *c, slice reply)
 {
     const struct permissions *p = c->principal.perms;
@@ -455,7 +455,7 @@ static __attribute__((noinline)) uint32_t give_stamped(struct client *c, const s
 
 static inline uint32_t publish_to_matches(struct client *c, const struct share *share, struct message *m)
 {
-    return stamp_is_on(share) ? give_stamped(c, share, m) : publish_without_stamp(c, m);
+    return stamp_is_enabled_for_account(share) ? give_stamped(c, share, m) : publish_without_stamp(c, m);
 }
 
 uint32_t client_publish_message(struct client *c, const struct message *m)
@@ -504,10 +504,10 @@ publish_admitted(struct client *c, const struct share *share, const struct codec
 /* ---- a publish that waits for a peer's verdict (delivery/peer_streams.h) ---- */
 
 #define WAIT_POLL_NS (NS_PER_SECOND / 1000)
-/* The longest wait for a peer's verdict. One takes two seconds, unless it is evicted or interest changes. */
+/* The longest wait for a peer to say whether a stream stores a subject. A query normally ends within 2 s. */
 #define WAIT_MAX_NS (4 * NS_PER_SECOND)
 
-/* A publish that waits for a peer's verdict. Its connection is parked, which keeps the order of messages. */
+/* A publish that waits for a peer's reply (peer_streams.h). Its connection is parked to keep the order. */
 struct waiting_publish {
     struct net_timer timer;
     int64_t since;
@@ -660,7 +660,7 @@ static enum mapping_kind mapping_of(const struct share *share, slice subject)
                                                     : account_mappings_kind(share->mappings, subject);
 }
 
-/* Returns how many of the first `n` messages neither need nor contain the header that names the publisher. */
+/* Returns how many of the first `n` messages neither need nor contain a stamp. */
 static __attribute__((noinline)) size_t count_unstamped(const struct share *share,
                                                         const struct codec_client_event *events, size_t n,
                                                         slice mapped)
@@ -704,11 +704,11 @@ static size_t gather_train(struct client *c, slice in, struct codec_client_event
     for (; n < TRAIN_MESSAGES_MAX && next_is_plain(c, share, &parser, &in, &events[n]); n++) {
         const slice subject = events[n].pub.subject;
         if (!bytes_equal(subject, first) &&
-            !(may_vary && delivery_train_admits(d, &c->origin, a, subject) &&
+            !(may_vary && delivery_train_may_add_subject(d, &c->origin, a, subject) &&
               is_allowed_in_train(c, share, subject) && mapping_of(share, subject) == MAPPING_KEEPS))
             break;
     }
-    return stamp_is_on(share) ? count_unstamped(share, events, n, *mapped) : n;
+    return stamp_is_enabled_for_account(share) ? count_unstamped(share, events, n, *mapped) : n;
 }
 
 __attribute__((flatten)) size_t client_publish_train(struct client *c, slice *in)

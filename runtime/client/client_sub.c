@@ -48,7 +48,7 @@ void client_subs_exceeded(struct client *c)
                     c->label);
 }
 
-/* Returns true for the usual form of one inbox, which some clients subscribe to for each request. */
+/* Some clients subscribe to such an inbox for each request. */
 static inline bool is_single_default_inbox(slice subject)
 {
     const size_t at = sizeof "_INBOX." - 1;
@@ -77,8 +77,7 @@ static void warn_if_wide(const struct client *c, const struct sub *sub)
         subject);
 }
 
-/* Returns whether the memory limit refuses the subscription. Every client may have a few, so that it can
- * still make requests. */
+/* Every client may have a few subscriptions despite the memory limit, so that it can still make requests. */
 static bool lacks_memory_for(const struct client *c, const struct codec_client_sub *ev)
 {
     enum { SUBSCRIPTION_BYTES = 256, FEW_SUBSCRIPTIONS = 32 };

@@ -61,14 +61,14 @@ static void note_stall(struct origin *from, const struct outbox *o)
         from->stall = wait;
 }
 
-static inline bool is_delivery_marked_for_grant_check(const struct client *to, const struct message *m)
+static inline bool needs_grant_check_on_delivery(const struct client *to, const struct message *m)
 {
     return m->shown.len > 0 && to->principal.perms != NULL && grants_delivery_is_marked(m->reply);
 }
 
 static bool is_withdrawn_delivery(const struct client *to, const struct message *m)
 {
-    return (to->principal.checks_deliveries || is_delivery_marked_for_grant_check(to, m)) &&
+    return (to->principal.checks_deliveries || needs_grant_check_on_delivery(to, m)) &&
            grants_withhold_delivery(to->principal.perms, m->subject, m->reply);
 }
 
@@ -172,14 +172,13 @@ static __attribute__((noinline)) bool withhold_if_denied(const struct delivery *
     return true;
 }
 
-/* A consumer's delivery to an inbox needs the check too, although the subscription itself allows nothing that
- * is denied. */
+/* A consumer's delivery to an allowed inbox is checked too, because its stored subject may be denied. */
 static inline bool needs_delivery_permission_check(const struct client *to, const struct sub *sub,
                                                    const struct message *m)
 {
     return (sub->flags & CLIENT_SUB_FILTERED) ||
            (m->shown.len > 0 &&
-            (client_has_deny_list_for_stored_messages(to) || is_delivery_marked_for_grant_check(to, m)));
+            (client_has_deny_list_for_stored_messages(to) || needs_grant_check_on_delivery(to, m)));
 }
 
 /* An HTTP client reads its replies from a queue on its own loop, outside any delivery. */
@@ -236,7 +235,6 @@ static __attribute__((noinline)) bool replace_denied_get(struct delivery *d, str
     return true;
 }
 
-/* Returns the number of messages in the train before the first denied reply to a get. */
 static __attribute__((noinline)) size_t count_allowed(const struct client *to, const struct sub *sub,
                                                       struct message_train train)
 {

@@ -142,7 +142,8 @@ void login_record_add_secret(struct client_host *h, slice id, bool is_own)
 
 /* The keys that a password's digest can use. */
 enum {
-    /* The server's name, for a bcrypt hash. The salt is secret enough, but may differ between servers. */
+    /* The key is the server's name. It serves for a bcrypt hash, whose salt makes the digest hard to guess.
+     */
     KEY_OF_NAME,
     KEY_OF_PROCESS,    /* a secret of this process, for a plaintext password on a server without a store */
     KEY_OF_OWN_VOLUME, /* login_secrets[0]; higher values are other members' secrets */
@@ -168,7 +169,7 @@ static bool digest_password(struct client_host *h, struct credentials c, unsigne
            (key != KEY_OF_NAME || digest(parts + 1, 2, &r->hashed));
 }
 
-static unsigned digest_key_for(struct client_host *h, slice password)
+static unsigned choose_password_digest_key(struct client_host *h, slice password)
 {
     if (accounts_is_bcrypt(password))
         return KEY_OF_NAME;
@@ -228,7 +229,7 @@ static bool describe_configured(const struct client *c, struct record *r, bool *
     *configured = u != NULL;
     r->lasting = credentials.secret.len > 0;
     return credentials.secret.len == 0 ||
-           digest_password(c->host, credentials, digest_key_for(c->host, credentials.secret), r);
+           digest_password(c->host, credentials, choose_password_digest_key(c->host, credentials.secret), r);
 }
 
 bool login_record_write(const struct client *c, bool is_leaf, struct codec_out *out, bool *configured)
@@ -322,7 +323,7 @@ static const char *check_callout_user(struct login_record_check *c, const struct
     char id[NKEY_ID_MAX];
     if (callout == NULL || !slice_eq(nkey_id(callout->issuer, id), r->callout))
         return refuse_unknown(c, r, "the auth callout was removed or has another issuer");
-    return !r->defaults || permissions_publish(accounts_callout_defaults(t, c->account), NULL, c->subject)
+    return !r->defaults || permissions_publish(accounts_callout_permissions(t, c->account), NULL, c->subject)
                ? NULL
                : forbidden;
 }

@@ -1,7 +1,7 @@
 /* server_keys.h: the keys with which this server signs and encrypts its requests to auth callout services.
  *
  * The Ed25519 key is the server's ID. A post-quantum key is made at its first use, in about half a
- * millisecond. A key never changes and lives as long as the host. Any thread may call the functions. */
+ * millisecond. A key never changes and lives until server_keys_free. Any thread may call the functions. */
 #ifndef CLIENT_SERVER_KEYS_H
 #define CLIENT_SERVER_KEYS_H
 

@@ -131,8 +131,7 @@ static inline void codec_line_leave(struct codec_line *ln, slice *in)
     ln->odd = false;
 }
 
-/* Consumes the payload after a complete line if all of it has arrived with its CRLF, and returns whether it
- * has. Otherwise `*payload` is empty. */
+/* Consumes the payload if all of it has arrived with its CRLF. Otherwise it returns false. */
 static inline bool codec_line_take_payload(struct codec_line *ln, slice *in, size_t size, slice *payload)
 {
     size_t count;

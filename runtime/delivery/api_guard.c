@@ -43,7 +43,7 @@ struct arrival {
     struct search *search;
 };
 
-static bool search_subject_finds_no_match(struct arrival *, const struct share *, slice subject);
+static bool is_goal_unreachable_from_subject(struct arrival *, const struct share *, slice subject);
 
 static bool has_passed_export(const struct import_step *s, const struct service_import *im)
 {
@@ -53,7 +53,7 @@ static bool has_passed_export(const struct import_step *s, const struct service_
 }
 
 /* DELIVERY_DEPTH_MAX bounds the recursion. */
-static bool search_import_finds_no_match(const struct arrival *at, const struct sub *sub, slice subject)
+static bool is_goal_unreachable_via_import(const struct arrival *at, const struct sub *sub, slice subject)
 {
     struct delivery *d = at->delivery;
     const struct service_import *im = (const struct service_import *)sub->target;
@@ -63,11 +63,11 @@ static bool search_import_finds_no_match(const struct arrival *at, const struct 
     const struct import_step step = {im, im->export, at->steps};
     const slice there = import_exporter_subject(im, subject, &d->levels[d->depth].subject);
     return there.len > 0 &&
-           search_subject_finds_no_match(&(struct arrival){d, im->exporter->account, &step, at->search},
-                                         im->exporter, there);
+           is_goal_unreachable_from_subject(&(struct arrival){d, im->exporter->account, &step, at->search},
+                                            im->exporter, there);
 }
 
-static bool search_mapped_subject_finds_no_match(void *arrival, slice subject)
+static bool is_goal_unreachable_once_mapped(void *arrival, slice subject)
 {
     const struct arrival *at = arrival;
     struct delivery *d = at->delivery;
@@ -81,18 +81,17 @@ static bool search_mapped_subject_finds_no_match(void *arrival, slice subject)
     d->depth++;
     const struct sublist_result *r = delivery_match(d, at->account, subject);
     for (uint32_t i = 0; stays && i < r->plain_count; i++)
-        stays = search_import_finds_no_match(at, r->plain[i], subject);
+        stays = is_goal_unreachable_via_import(at, r->plain[i], subject);
     d->depth--;
     return stays;
 }
 
-static bool search_subject_finds_no_match(struct arrival *at, const struct share *share, slice subject)
+static bool is_goal_unreachable_from_subject(struct arrival *at, const struct share *share, slice subject)
 {
     bool is_mapped = share != NULL && share->mappings != NULL &&
                      account_mappings_kind(share->mappings, subject) != MAPPING_KEEPS;
-    return is_mapped
-               ? account_mappings_all(share->mappings, subject, search_mapped_subject_finds_no_match, at)
-               : search_mapped_subject_finds_no_match(at, subject);
+    return is_mapped ? account_mappings_all(share->mappings, subject, is_goal_unreachable_once_mapped, at)
+                     : is_goal_unreachable_once_mapped(at, subject);
 }
 
 /* Returns true if the first byte shows that neither the API, a mapping nor an import takes the subject. */
@@ -123,15 +122,15 @@ bool api_guard_follow(struct delivery *d, struct account *a, slice subject)
     /* The subject itself is checked too, because the server's own replies are not mapped. So a mapping away
      * from the API does not make it safe. */
     return api_guard_is_call(subject) ||
-           !search_subject_finds_no_match(&(struct arrival){d, a, NULL, &search}, account_share(a), subject);
+           !is_goal_unreachable_from_subject(&(struct arrival){d, a, NULL, &search}, account_share(a),
+                                             subject);
 }
 
-bool api_guard_subject_can_map_to_match(struct delivery *d, struct account *a, slice subject,
-                                        bool (*is_goal)(void *ctx, struct account *, slice subject),
-                                        void *ctx)
+bool api_guard_can_reach_goal_subject(struct delivery *d, struct account *a, slice subject,
+                                      bool (*is_goal)(void *ctx, struct account *, slice subject), void *ctx)
 {
     struct search search = {STEPS_MAX, is_goal, ctx};
-    return !search_mapped_subject_finds_no_match(&(struct arrival){d, a, NULL, &search}, subject);
+    return !is_goal_unreachable_once_mapped(&(struct arrival){d, a, NULL, &search}, subject);
 }
 
 /* ---- messages that are not requests ---- */

@@ -44,9 +44,8 @@ static inline bool api_guard_reaches_api(struct delivery *d, struct account *a, 
 /* [online] Returns whether `is_goal` holds for a mapped subject, or for one that it becomes through service
  * imports and the exporters' mappings. Returns true if the search is too long. `is_goal` must not match or
  * publish. The match of the current message stays valid. */
-bool api_guard_subject_can_map_to_match(struct delivery *, struct account *, slice subject,
-                                        bool (*is_goal)(void *ctx, struct account *, slice subject),
-                                        void *ctx);
+bool api_guard_can_reach_goal_subject(struct delivery *, struct account *, slice subject,
+                                      bool (*is_goal)(void *ctx, struct account *, slice subject), void *ctx);
 
 /* Returns whether the message is something other than a request: a reply, a delivery or a republished
  * message. */

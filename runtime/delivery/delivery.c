@@ -223,8 +223,7 @@ static uint32_t choose_remote(struct delivery *d, const struct sub *s)
     return 0;
 }
 
-/* Returns how many adjacent slots of the queue group, from `at` on, hold the same member. A peer has as many
- * slots as its weight, but is checked only once. */
+/* A peer has as many adjacent slots as its weight, but is checked only once. */
 static uint32_t count_slots_of_member(const struct sublist_group *g, uint32_t at)
 {
     const struct sub *s = g->members[at];
@@ -236,8 +235,8 @@ static uint32_t count_slots_of_member(const struct sublist_group *g, uint32_t at
     return last - at + 1;
 }
 
-/* Returns the index of a random local member, or of any member if none is local. A start at any index would
- * favor a local member that follows several remote ones. */
+/* Returns the index of a random local member, or of any member if none is local. Scanning from a random index
+ * instead would favor a local member that follows several remote ones. */
 static uint32_t random_local_member(struct delivery *d, const struct sublist_group *g)
 {
     uint32_t here = 0, at = 0;
@@ -311,8 +310,8 @@ static struct sub *nearer_gateway(struct sub *a, struct sub *b)
                : a;
 }
 
-/* Returns the index of the member that is offered a message first. A replica of a stream on the client's
- * server saves a direct get two hops, and confirms all gets of a burst with one ReadIndex. */
+/* A direct get prefers a replica on the client's server, which saves two hops and confirms a whole burst of
+ * gets with one ReadIndex. */
 static uint32_t choose_first_queue_member(struct delivery *d, const struct origin *from,
                                           const struct sublist_group *g)
 {

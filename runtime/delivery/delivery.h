@@ -60,7 +60,7 @@ static inline enum delivery_kind delivery_kind(const struct sub *s)
     return (enum delivery_kind)(s->flags >> DELIVERY_KIND_SHIFT & 7);
 }
 
-/* Returns whether the subscriber is beyond a leaf connection of this server or of another in its cluster. */
+/* The leaf connection may be this server's, or that of another server in its cluster. */
 static inline bool delivery_is_beyond_leaf(const struct sub *s)
 {
     return delivery_kind(s) == DELIVERY_LEAF ||
@@ -165,14 +165,14 @@ struct delivery_peer {
     /* Gateways. */
     bool answers; /* this peer takes only mapped replies (mapped_reply.h) and finds their cluster itself */
     _Atomic int64_t distance; /* ns; the nearest cluster serves a queue group */
-    /* The state of the queries about denied subjects (receivers.h). */
+    /* The state of the surveys of this peer's deny lists (receivers.h). */
     atomic_bool has_denials; /* The peer has said that a subscriber has a deny list. */
     atomic_uint forgets;     /* How often the peer has invalidated its replies (FORGET). */
     bool has_joined, was_answered;
     struct delivery_peer *next_joined, **joined_at;
 };
 
-/* Returns whether the subscriber lies beyond a leaf connection to the same cluster as this one. */
+/* Returns whether the subscriber lies beyond a leaf connection to the same cluster as `leaf`. */
 static inline bool delivery_is_sub_in_leaf_cluster(const struct sub *s, const struct delivery_peer *leaf)
 {
     if (!delivery_is_beyond_leaf(s))
@@ -322,7 +322,8 @@ struct delivery_host {
     void *put_server_ctx;
     struct delivery *per_loop; /* by net_loop.slot */
     unsigned count;
-    /* For rehearsal.h: the number of reported messages, and hashes of the findings that were logged. */
+    /* For rehearsal.h: the number of messages that disabled checks would refuse, and hashes of the log lines.
+     */
     _Atomic uint64_t rehearsed;
     _Atomic uint32_t findings[DELIVERY_FINDINGS];
 };
@@ -374,8 +375,7 @@ struct delivery {
     const struct targets_referral *referral;
 };
 
-/* Initializes a zeroed host for `loops` loops. The caller must call delivery_host_free after
- * the loops have ended. */
+/* The host must be zeroed. The caller must call delivery_host_free after the loops have ended. */
 void delivery_host_init(struct delivery_host *h, struct env *env, unsigned loops);
 void delivery_host_free(struct delivery_host *h);
 

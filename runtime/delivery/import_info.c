@@ -49,7 +49,7 @@ static void describe_publisher(const struct delivery *d, const struct origin *fr
 }
 
 /* Returns whether the responder needs the requestor's own reply subject. That of a fast batch ends in $FI and
- * holds a position. That of a pull request lets a consumer on another server see the worker leave. */
+ * holds a position. That of a pull request lets a remote consumer see that the client has left. */
 static bool needs_original_reply(const struct service_import *im, const struct message *m)
 {
     static const char pull[] = ".CONSUMER.MSG.NEXT.";

@@ -43,7 +43,6 @@ void import_describe_client(const struct delivery *d, const struct origin_client
                             struct client_info *out);
 
 /* import_answers.c */
-/* Adds the requestor that waits for a response on this subject to a survey (receivers.h). */
 void import_survey_response(struct delivery *d, const struct origin *from, struct account *owner,
                             slice subject, struct survey *s);
 /* import_expect_response adds a pending response to the table of `owner`, for a requestor that waits on

@@ -25,7 +25,7 @@ static bool bypasses_api_import(const struct service_import *im, slice subject)
 }
 
 /* Returns whether the message has passed this import before it reached this server. The server at which it
- * enters a cluster applies the imports, and a leaf connection marks those that its far side has applied. */
+ * enters a cluster applies the imports, and a leaf node's frame names those that the leaf node applied. */
 static bool import_was_applied(struct delivery *d, const struct origin *from, const struct service_import *im,
                                slice subject)
 {
@@ -95,7 +95,7 @@ uint32_t import_cross(struct delivery *d, struct origin *from, const struct cros
     m->subject = delivery_mapped(d, way->share, m->subject, d->depth + 1);
     if (m->subject.len == 0)
         return 0;
-    if (!stamp_is_on(way->share))
+    if (!stamp_is_enabled_for_account(way->share))
         return cross_import_after_mapping(d, from, way, unmapped, m);
     struct stamped room;
     struct message *stamped = stamp_on_import(way->share, m, way->from, way->before, &room);

@@ -59,7 +59,6 @@ static enum mqtt_copy mqtt_copy_after_import(struct delivery *d, const struct or
     return follows ? MQTT_COPY_STORED : MQTT_COPY_NONE;
 }
 
-/* Returns whether this is a stored MQTT message that the importer gets through its forwarding queue. */
 static bool is_sent_through_forwarding_queue(struct delivery *d, const struct account *importer,
                                              const struct stream_import *im, const struct message *m,
                                              slice local)
@@ -68,7 +67,7 @@ static bool is_sent_through_forwarding_queue(struct delivery *d, const struct ac
            mqtt_hooks.delivery.is_followed(d, im->exporter, importer);
 }
 
-/* Returns whether the message claims to be a dead letter. The exporter can name any account in it. */
+/* The claim is unverified: the exporter can name any account in the dead letter's headers. */
 static bool is_dead_letter(const struct message *m)
 {
     return m->hdr.len > 0 && targets_is_published_dead_letter(m);
@@ -111,7 +110,7 @@ static const struct share *sharing_config_of_exporter(const struct stream_import
     return im->exporter == NULL ? NULL : account_share(im->exporter);
 }
 
-/* Offers `there`, the importer's form of `m`, to the importer's subscription that `shadow` represents. */
+/* `there` is the importer's form of `m`, and `shadow` represents the importer's subscription. */
 static inline enum delivery_verdict offer_to_importer_subscription(struct delivery *d, struct origin *from,
                                                                    const struct shadow *shadow,
                                                                    const struct message *m,
@@ -154,7 +153,7 @@ static enum delivery_verdict deliver_to_shadow(struct delivery *d, struct origin
     there.subject = local_subject(d, shadow->import, m->subject);
     if (there.subject.len == 0)
         return DELIVERY_NO;
-    if (stamp_is_on(share)) {
+    if (stamp_is_enabled_for_account(share)) {
         struct stamped room;
         struct message *stamped =
             stamp_on_import(share, &there, sharing_config_of_exporter(shadow->import), m->subject, &room);
@@ -226,13 +225,13 @@ static bool forward_to_leaf(struct delivery *d, struct origin *from, struct acco
         is_sent_through_forwarding_queue(d, p->importer, p->import, m, there.subject))
         return false;
     struct message *passed =
-        stamp_is_on(share)
+        stamp_is_enabled_for_account(share)
             ? stamp_on_import(share, &there, sharing_config_of_exporter(p->import), m->subject, &room)
             : &there;
     const bool sent =
         passed != NULL && (is_dead_letter(passed) ? send_dead_letter_to_leaf(d, from, to, m, *passed)
                                                   : send_to_leaf(d, from, to, m, passed));
-    if (stamp_is_on(share))
+    if (stamp_is_enabled_for_account(share))
         stamp_release(&room);
     reuse_shared_body_of_copy(m, &there);
     return sent;

@@ -64,8 +64,8 @@ void internal_sub_resume(struct internal_sub *box);
  * ended with internal_sub_unsubscribe, or NULL if a subject is invalid. */
 struct sub *internal_sub_subscribe(struct internal_sub *box, struct account *a, slice subject, slice queue,
                                    uint32_t tag);
-/* [owner] Replaces a queue subscription by one that other servers do not know, so that it gets only their
- * messages in flight. Returns the new one, or the old one if a subject is invalid. */
+/* [owner] Replaces a queue subscription by one that is not advertised, so that other servers send it only the
+ * messages already in flight. Returns the new one, or the old one if a subject is invalid. */
 struct sub *internal_sub_withdraw(struct internal_sub *box, struct account *a, struct sub *sub);
 /* [owner] Extends `sub` to the account's stream imports. Call it again after a reload. Returns false on
  * allocation failure. */

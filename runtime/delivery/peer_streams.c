@@ -45,8 +45,8 @@ static void send_note(struct delivery *d, struct delivery_peer *to, const char *
     d->host->ops[to->kind]->note(d, to, slice_str(text));
 }
 
-/* Support for the query is a guess: a gateway does not name its program, nor a route its release. */
-static bool peer_may_support_query(const struct delivery_peer *p)
+/* This is a guess, because a gateway does not say whether it is midge, nor a route which release it is. */
+static bool peer_may_support_ask_note(const struct delivery_peer *p)
 {
     return p->behind == NULL &&
            (p->kind == DELIVERY_LEAF ? p->checks_referred
@@ -65,7 +65,7 @@ static enum peer_verdict query_peer(struct delivery *d, struct delivery_peer *pe
     const bool is_valid = is_known && now - q.answered_at < VALID_NS;
     if (is_known && now - q.answered_at < RENEW_NS)
         return q.verdict;
-    /* A peer counts as silent only if the query has been repeated without a reply. */
+    /* A peer counts as unresponsive only if the ASK note has been repeated without a reply. */
     const bool opens = !q.is_open || ((is_known || is_leaf) && now - q.asked_at > VALID_NS);
     const bool is_silent = !opens && now - q.opened_at > (is_leaf ? VALID_NS : VALID_NS / 2);
     if (opens || now - q.asked_at >= (is_silent || is_valid ? RENEW_NS : REPEAT_NS)) {
@@ -88,7 +88,7 @@ static enum peer_verdict judge(struct delivery *d, struct account *a, const stru
     char text[QUESTION_MAX];
     const int len = snprintf(text, sizeof text, "%d %.*s%s%.*s", up, LOG_SLICE(sub_subject(s)),
                              account.len > 0 ? " " : "", LOG_SLICE(account));
-    return peer_may_support_query(peer) && (size_t)len < sizeof text
+    return peer_may_support_ask_note(peer) && (size_t)len < sizeof text
                ? query_peer(d, peer, slice_make(text, (size_t)len), can_wait)
                : PEER_UNKNOWN;
 }
@@ -101,7 +101,6 @@ enum peer_verdict peer_streams_check(struct delivery *d, struct account *a, cons
 
 /* ---- answers ---- */
 
-/* Returns whether a message from the peer can go on to this remote subscription. */
 static bool can_forward_to_subscription(const struct delivery_peer *from, bool up, const struct sub *s)
 {
     const struct delivery_peer *to = (const struct delivery_peer *)s->target;
@@ -126,7 +125,7 @@ static enum peer_verdict check_subscriber_for_stream(struct delivery *d, struct 
                : verdict;
 }
 
-void peer_streams_on_query(struct delivery *d, struct delivery_peer *from, struct account *a, slice words)
+void peer_streams_on_ask_note(struct delivery *d, struct delivery_peer *from, struct account *a, slice words)
 {
     char head[sizeof "TELL 0"] = "TELL 0";
     enum peer_verdict verdict = PEER_CLIENTS;
@@ -150,7 +149,7 @@ void peer_streams_on_query(struct delivery *d, struct delivery_peer *from, struc
         send_note(d, from, head, words);
 }
 
-void peer_streams_on_verdict(struct delivery *d, struct delivery_peer *from, slice words)
+void peer_streams_on_tell_note(struct delivery *d, struct delivery_peer *from, slice words)
 {
     const struct reply_key key = key_of(from, slice_from(words, 2));
     struct question q;

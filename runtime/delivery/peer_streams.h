@@ -32,13 +32,12 @@ enum peer_verdict {
     PEER_STREAM = 3,  /* A stream, service import or mapping takes the subject, or a leaf peer is silent. */
 };
 
-/* Returns whether a remote subscription stands for a stream, and queries its peer if necessary. A caller that
- * cannot wait gets an outdated verdict, if there is one, instead of PEER_PENDING. */
+/* Returns whether a stream is behind a remote subscription, and queries its peer if necessary. A caller that
+ * cannot wait gets an outdated result, if there is one, instead of PEER_PENDING. */
 enum peer_verdict peer_streams_check(struct delivery *, struct account *, const struct sub *, bool can_wait);
 
 /* Handles a peer's ASK note. `a` is the account that `words` name, or that of the leaf connection. */
-void peer_streams_on_query(struct delivery *, struct delivery_peer *from, struct account *a, slice words);
-/* Handles a peer's TELL note, which has its verdict. `words` follow the verb. */
-void peer_streams_on_verdict(struct delivery *, struct delivery_peer *from, slice words);
+void peer_streams_on_ask_note(struct delivery *, struct delivery_peer *from, struct account *a, slice words);
+void peer_streams_on_tell_note(struct delivery *, struct delivery_peer *from, slice words);
 
 #endif

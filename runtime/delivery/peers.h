@@ -23,8 +23,8 @@ bool peers_may_forward(const struct origin *from, const struct delivery_peer *to
 /* The prefix of the queue group by which a hub chooses one server of a leaf cluster (leaf_choice.c). */
 #define PEERS_ONCE "$_ONCE_."
 
-/* Numbering. During a handover, the old and the new leader of a stream both receive a publish, and have to
- * tell its second copy from an equal publish. So the old leader joins the queue group PEERS_NUMBERED on the
+/* Numbering. During a handover, the old and the new leader of a stream both receive a publish, and must tell
+ * a second copy from a new, equal publish. So the old leader joins the queue group PEERS_NUMBERED on the
  * stream's subjects. That group gets no messages. The server at which a matching message enters the cluster
  * gives it a number instead: each of its loops counts from a random 64-bit value. A frame to another midge
  * server ends its list of groups with PEERS_NUMBER and that number in hexadecimal digits.
@@ -35,7 +35,6 @@ bool peers_may_forward(const struct origin *from, const struct delivery_peer *to
 #define PEERS_NUMBER   PEERS_ONCE "#"
 
 enum { PEERS_NUMBER_TEXT = sizeof PEERS_NUMBER + 16 };
-/* Writes the pseudo queue group that holds a message's number, and returns it. */
 slice peers_format_message_number_as_group(uint64_t number, char text[PEERS_NUMBER_TEXT]);
 /* Removes the number from the end of a received frame's groups, and returns it. Returns 0 if there is none.
  */
@@ -45,7 +44,6 @@ uint64_t peers_take_message_number_from_groups(struct origin *from);
  * (fabric/link/frame.h). */
 #define PEERS_VIA "$_VIA_."
 
-/* Returns the PEERS_VIA tag of a received message, or an empty slice. */
 static inline slice peers_via_tag(const struct origin *from)
 {
     bool marked =
@@ -67,7 +65,7 @@ static inline bool peers_is_tried_mark(slice group)
  * members of the group, which have refused the message. */
 bool peers_may_requeue(const struct origin *from, const struct delivery_peer *to, bool members_here);
 
-/* Returns whether MQTT's sessions also get the message from their store. */
+/* Returns whether the message also has a stored copy, from which MQTT sessions get it. */
 static inline bool mqtt_copy_exists(const struct origin *from, const struct message *m)
 {
     return mqtt_copy_is_announced(m->hdr) &&
@@ -75,7 +73,7 @@ static inline bool mqtt_copy_exists(const struct origin *from, const struct mess
             (from->mqtt_copy == MQTT_COPY_DEFAULT && from->from >= FROM_ROUTE));
 }
 
-/* Returns whether a message between servers needs MQTT's hooks, whatever its subject is. */
+/* The result does not depend on the subject. */
 static inline bool mqtt_message_needs_hooks(const struct origin *from, const struct message *m)
 {
     return mqtt_copy_is_announced(m->hdr) || from->capture != NULL;

@@ -15,12 +15,13 @@
 #define REPEAT_NS  NS_PER_MS /* A query is repeated after this time, then at doubling intervals. */
 #define KEEP_NS    (2 * NS_PER_SECOND)
 #define OVERDUE_NS NS_PER_SECOND
-#define FORGET_NS  (NS_PER_SECOND / 5) /* the least average time between FORGETs; bursts of five are allowed \
-                                        */
+#define FORGET_NS                                                                             \
+    (NS_PER_SECOND / 5) /* the least average time between FORGETs; bursts of five are allowed \
+                         */
 #define NOTHING SLICE_LIT(".")
 
 enum {
-    HOPS_MAX = 16,      /* A query that travels in a circle ends after this many hops. */
+    HOPS_MAX = 16,      /* A SURVEY note that travels in a circle is dropped after this many hops. */
     QUESTION_MAX = 960, /* the bytes of a query after its verb */
     NOTE_MAX = 1000,    /* the most bytes of a note that a connection accepts */
     TABLE_BYTES = 4 << 20,
@@ -64,7 +65,7 @@ static void send_note(struct delivery *d, struct delivery_peer *to, slice text)
     d->host->ops[to->kind]->note(d, to, text);
 }
 
-void receivers_announce_denials(struct delivery *d)
+void receivers_announce_deny_lists(struct delivery *d)
 {
     struct receivers *r = d->host->receivers;
     if (receivers_may_have_deny_lists(d))
@@ -82,7 +83,7 @@ void receivers_add_peer(struct delivery *d, struct delivery_peer *p)
     struct receivers *r = d->host->receivers;
     assert(!p->has_joined);
     if (atomic_load(&p->has_denials))
-        receivers_announce_denials(d);
+        receivers_announce_deny_lists(d);
     pthread_mutex_lock(&r->lock);
     p->has_joined = true;
     p->joined_at = &r->peers;
@@ -107,11 +108,11 @@ void receivers_remove_peer(struct delivery_host *h, struct delivery_peer *p)
     pthread_mutex_unlock(&h->receivers->lock);
 }
 
-void receivers_on_deny_notice(struct delivery *d, struct delivery_peer *p)
+void receivers_on_denies_note(struct delivery *d, struct delivery_peer *p)
 {
     atomic_store(&p->has_denials, true);
     if (p->has_joined)
-        receivers_announce_denials(d);
+        receivers_announce_deny_lists(d);
 }
 
 /* FORGET is rate-limited, so that a client that subscribes all the time cannot stall other consumers. */
@@ -133,7 +134,7 @@ void receivers_invalidate_survey_replies(struct delivery *d)
     pthread_mutex_unlock(&r->lock);
 }
 
-void receivers_on_invalidation(struct delivery *d, struct delivery_peer *p)
+void receivers_on_forget_note(struct delivery *d, struct delivery_peer *p)
 {
     atomic_fetch_add(&p->forgets, 1);
     if (p->has_joined)
@@ -181,8 +182,8 @@ static uint64_t number_of(slice word)
     return number;
 }
 
-/* The kinds of entry in the table. The loops that query and the loop that gets the reply write different
- * entries, so neither overwrites the other's. */
+/* The kinds of table entry. The loops that send a SURVEY and the loop that gets the reply write different
+ * kinds, so neither overwrites the other's. */
 enum record {
     ASKED,    /* a struct asking, keyed by the query's text */
     ANSWERED, /* a struct answer_note, keyed by the query's text */
@@ -218,8 +219,8 @@ static void save(struct delivery *d, const struct delivery_peer *p, enum record 
                     value, d->loop->now);
 }
 
-/* Sends the query unless it was just sent, and returns for how long the peer has been silent. A renewal does
- * not wait for the previous reply, because a round trip may take longer than a reply stays valid. */
+/* Sends a SURVEY note unless it was just sent, and returns for how long the peer has not replied. A renewal
+ * does not wait for the previous reply, because a round trip may outlast a reply's validity. */
 static int64_t query_peer(struct delivery *d, struct delivery_peer *p, slice words, int64_t answered_at,
                           bool is_renewal)
 {
@@ -242,10 +243,10 @@ static int64_t query_peer(struct delivery *d, struct delivery_peer *p, slice wor
     return now - q.opened_at;
 }
 
-/* Writes a question about the stored subject or, if that is empty, about all deny entries. Returns an empty
- * slice if it is too long. */
-static slice format_query(const struct survey *s, const struct account *a, const struct delivery_peer *p,
-                          slice subject, slice stored, uint8_t text[QUESTION_MAX])
+/* An empty `stored` requests all deny entries. Returns an empty slice if the SURVEY note is too long. */
+static slice format_survey_note(const struct survey *s, const struct account *a,
+                                const struct delivery_peer *p, slice subject, slice stored,
+                                uint8_t text[QUESTION_MAX])
 {
     struct codec_out out = codec_out_on(text, QUESTION_MAX);
     put_number(&out, s->hops + 1);
@@ -259,7 +260,6 @@ static slice format_query(const struct survey *s, const struct account *a, const
 
 enum reply { REPLY_KNOWN, REPLY_AWAITED, REPLY_OVERDUE };
 
-/* Looks up the peer's cached reply, and sends or renews the query if needed. */
 static enum reply get_or_request_survey_reply(struct delivery *d, struct delivery_peer *p, slice words,
                                               struct answer_note *found)
 {
@@ -286,8 +286,8 @@ static bool covers(slice entries, slice stored)
     return false;
 }
 
-/* Records a denial for a silent peer, so that other members of its queue group get the messages. The deny
- * entry ">" makes a querying server ask about each message, so that the denial is recorded per subject. */
+/* Treats an unresponsive peer as denying, so that other members of its queue group get the messages. The
+ * entry ">" makes a surveying server ask about each message, so that the denial is recorded per subject. */
 static void record_denial_for_silent_peer(struct delivery *d, struct delivery_peer *p, slice words,
                                           struct survey *s)
 {
@@ -309,20 +309,21 @@ void receivers_survey_peer(struct delivery *d, struct account *a, struct deliver
         return;
     }
     if (s->recalls) {
-        const slice words = skip_words(format_query(s, a, p, subject, s->stored, text), NUMBER_WORDS);
+        const slice words = skip_words(format_survey_note(s, a, p, subject, s->stored, text), NUMBER_WORDS);
         s->denies = load(d, p, RECALLED, words, &found, sizeof found) && found.findings == DENIES;
         return;
     }
     if (s->hops >= HOPS_MAX)
         return;
     enum reply reply =
-        get_or_request_survey_reply(d, p, format_query(s, a, p, subject, SLICE_EMPTY, text), &found);
-    /* Query this subject if a deny entry covers it, or if the peer's first reply was not just TAKES. */
+        get_or_request_survey_reply(d, p, format_survey_note(s, a, p, subject, SLICE_EMPTY, text), &found);
+    /* Survey the stored subject itself if a deny entry covers it, or the general reply was not just TAKES. */
     if (reply == REPLY_KNOWN && s->stored.len > 0 &&
         (found.findings != TAKES || covers(slice_make(found.entries, found.len), s->stored)))
-        reply = get_or_request_survey_reply(d, p, format_query(s, a, p, subject, s->stored, text), &found);
+        reply =
+            get_or_request_survey_reply(d, p, format_survey_note(s, a, p, subject, s->stored, text), &found);
     if (reply == REPLY_OVERDUE && s->is_in_group)
-        record_denial_for_silent_peer(d, p, format_query(s, a, p, subject, s->stored, text), s);
+        record_denial_for_silent_peer(d, p, format_survey_note(s, a, p, subject, s->stored, text), s);
     if (reply != REPLY_KNOWN) {
         s->awaits_peer = true;
         s->awaits_member |= s->is_in_group && reply == REPLY_AWAITED;
@@ -449,7 +450,7 @@ bool receivers_has_peer_without_survey_support(struct delivery *d)
 
 /* ---- answers ---- */
 
-slice receivers_account_of_query(slice words)
+slice receivers_account_of_survey_note(slice words)
 {
     return skip_words(words, QUESTION_WORDS - 1);
 }

@@ -50,8 +50,7 @@ struct survey {
     struct codec_out entries; /* Deny entries, each after a space. An overflow stands for ">". */
 };
 
-/* Returns whether the survey must be repeated. One receiver that takes the message is enough, so a silent
- * peer does not hold up the others. */
+/* One receiver that takes the message ends the survey, so a silent peer does not hold up the others. */
 static inline bool survey_is_pending(const struct survey *s)
 {
     return s->awaits_member || (s->awaits_peer && !s->takes);
@@ -67,7 +66,6 @@ static inline bool receivers_may_have_deny_lists(const struct delivery *d)
     return atomic_load_explicit(&d->host->has_denials, memory_order_acquire);
 }
 
-/* Adds the receivers of a message on `subject` to the survey. */
 void receivers_survey(struct delivery *, const struct origin *, struct account *, slice subject,
                       struct survey *);
 
@@ -91,7 +89,7 @@ bool receivers_has_peer_without_survey_support(struct delivery *);
 
 /* Reports that a client has a deny list that covers stored messages. When it returns, every connection has
  * DENIES in its outbox. */
-void receivers_announce_denials(struct delivery *);
+void receivers_announce_deny_lists(struct delivery *);
 
 /* Reports that a client with a deny list has joined a queue group, or has got its deny list after it had
  * subscribed. The peers that have an answer get FORGET, up to five times a second. */
@@ -104,12 +102,11 @@ void receivers_remove_peer(struct delivery_host *, struct delivery_peer *);
 
 /* [the connection's loop] These handle DENIES, FORGET, SURVEY and SURVEYED. `from` is the origin of
  * the peer's messages. `a` is the account of the question, or NULL if this server does not know it. */
-void receivers_on_deny_notice(struct delivery *, struct delivery_peer *);
-void receivers_on_invalidation(struct delivery *, struct delivery_peer *);
+void receivers_on_denies_note(struct delivery *, struct delivery_peer *);
+void receivers_on_forget_note(struct delivery *, struct delivery_peer *);
 void receivers_on_survey_query(struct delivery *, struct delivery_peer *, const struct origin *from,
                                struct account *a, slice words);
 void receivers_on_survey_reply(struct delivery *, struct delivery_peer *, slice words);
-/* Returns the ACCOUNT field of a SURVEY note. */
-slice receivers_account_of_query(slice words);
+slice receivers_account_of_survey_note(slice words);
 
 #endif

@@ -10,7 +10,8 @@ enum { PROBES = 16 };
 
 void rehearsal_log_violation(struct delivery_host *h, const struct rehearsal_finding *f)
 {
-    /* The hash includes the start of the permissions, so a user is usually logged again after they change. */
+    /* The hash includes the start of the permissions' JSON, so changed permissions usually get a new log
+     * line. */
     const slice lists = permissions_json(f->permissions), user = slice_first(f->user, 128),
                 parts[] = {f->account->name, slice_first(lists, 256), f->user, f->key, slice_str(f->rule)};
     uint64_t hash = lists.len;

@@ -13,7 +13,7 @@
 
 /* ---- subjects ---- */
 
-/* Returns whether streams answer on the subject: to gets, to pull requests, and to mirrors and sources. */
+/* Returns whether streams reply on the subject: to gets, pull requests, mirrors and sourcing streams. */
 static bool is_inbox(slice subject)
 {
     return api_guard_is_inbox(subject) || slice_starts(subject, SLICE_LIT("_GR_.")) ||
@@ -35,7 +35,7 @@ bool stamp_applies_to_subject(const struct share *s, slice subject)
 {
     if (mqtt_topic_of_stored_subject(subject).len > 0)
         subject = mqtt_topic_of_stored_subject(subject);
-    if (!stamp_is_on(s) || subject.len == 0 || is_inbox(subject) ||
+    if (!stamp_is_enabled_for_account(s) || subject.len == 0 || is_inbox(subject) ||
         slice_starts(subject, SLICE_LIT("$SYS.")) || slice_starts(subject, SLICE_LIT("$MQTT.")) ||
         slice_starts(subject, SLICE_LIT("$NRG.")))
         return false;
@@ -118,9 +118,10 @@ struct message *stamp_on_import(const struct share *s, struct message *m, const 
                                 slice before, struct stamped *room)
 {
     slice earlier;
-    /* An exporter with `stamp_publisher` removes forged stamps, so a stamp to an inbox is from a stream. */
+    /* The exporter has removed forged stamps, so a stamp on an inbox message comes from a stream, and stays.
+     */
     if (is_inbox(m->subject))
-        return stamp_is_on(from) ? use_message_unchanged(m, room) : stamp_strip(m, room);
+        return stamp_is_enabled_for_account(from) ? use_message_unchanged(m, room) : stamp_strip(m, room);
     if (from == NULL || !has_stamped_subject(s, m))
         return stamp_strip(m, room);
     SCOPED_OUT value = {.grow = array_grow_out};

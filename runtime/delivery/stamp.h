@@ -14,7 +14,7 @@
 #include "delivery/message.h"
 #include "delivery/stamp_lines.h"
 
-static inline bool stamp_is_on(const struct share *s)
+static inline bool stamp_is_enabled_for_account(const struct share *s)
 {
     return s != NULL && s->stamped != NULL;
 }
@@ -22,7 +22,6 @@ static inline bool stamp_is_on(const struct share *s)
 /* Returns whether the subject gets the publisher's header. Inboxes and the servers' own subjects never do. */
 bool stamp_applies_to_subject(const struct share *, slice subject);
 
-/* A copy of a message with another header block. */
 struct stamped {
     struct message message;
     struct codec_out hdr;
@@ -43,7 +42,6 @@ struct message *stamp_leaf_message(const struct share *, struct message *m, cons
  * stream's message to an inbox keeps the header. */
 struct message *stamp_on_import(const struct share *, struct message *m, const struct share *from,
                                 slice before, struct stamped *room);
-/* Returns the message without the publisher's header. */
 struct message *stamp_strip(struct message *m, struct stamped *room);
 /* Removes the publisher's header if the message fits into `limit` bytes only without it. It then also removes
  * a header block that has nothing else. Never returns NULL: after an allocation failure the header stays. */

@@ -15,8 +15,7 @@ static slice skip_blanks(slice text)
     return text;
 }
 
-/* If the text begins with this name and a colon, sets *value to the rest. Libraries differ in what they
- * tolerate, so letter case and blanks do not count. */
+/* Sets *value to the text after the colon. Libraries differ, so letter case and blanks do not count. */
 static bool starts_with_header_name(slice text, slice name, slice *value)
 {
     text = skip_blanks(text);
@@ -74,7 +73,7 @@ void stamp_copy_headers_replacing_stamp(struct codec_out *out, slice lines, slic
         codec_out_put(out, line);
         codec_out_put(out, SLICE_LIT("\r\n"));
     }
-    /* The header is the last, so that no line of the publisher can continue it. */
+    /* The stamp is written last, so that no header line of the publisher can continue its value. */
     if (value.len > 0)
         codec_headers_field_unchecked(out, SLICE_LIT(STAMP_HEADER), value);
 }

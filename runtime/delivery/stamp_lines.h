@@ -25,7 +25,6 @@ slice stamp_take_line(slice *rest);
  * header with `value`, unless `value` is empty. */
 void stamp_copy_headers_replacing_stamp(struct codec_out *out, slice lines, slice value);
 
-/* Appends a user's name, escaped as in the header's value. */
 void stamp_put_name(struct codec_out *out, slice name);
 
 #endif

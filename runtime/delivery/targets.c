@@ -1,4 +1,3 @@
-/* Finds the targets in a message, and applies the rules of targets_rules.c to them. */
 #include "account/grants.h"
 #include "account/reply_prefix.h"
 #include "delivery/rehearsal.h"
@@ -75,13 +74,13 @@ static bool passes_checks_for_users_with_grants(struct targets_check *c, const s
             (!targets_is_pull(c, m->subject) || targets_may_receive_deliveries_on(c, "reply", m->reply)));
 }
 
-/* A schedule with a source publishes the last message of that subject to its target. */
+/* A scheduled message can name a source subject, whose last message the server publishes to the target. */
 static bool may_schedule(struct targets_check *c, slice hdr)
 {
     const slice target = header_of(hdr, SCHEDULE "Target"), source = header_of(hdr, SCHEDULE "Source");
     const bool administers =
         targets_user_is_stream_admin(c, &(struct targets_call){.prefixes = {SLICE_LIT("$JS.API")}});
-    /* Even a strict server checks a schedule's source by the default rule, so that old schedules pass. */
+    /* Even a strict server checks the schedule's source subject at TARGETS_DEFAULT, so old schedules pass. */
     const enum targets_level reads = c->reads;
     c->reads = TARGETS_DEFAULT;
     const bool may_copy = source.len == 0 || reads == TARGETS_UNCHECKED ||
@@ -113,7 +112,7 @@ static bool passes_all_checks(struct targets_check *c, const struct message *m)
     return c->drops_reply;
 }
 
-/* The message has passed with the default rules turned off. Logs what those rules would have refused. */
+/* Logs what the default checks would have refused in a message that has passed because they are off. */
 static __attribute__((noinline)) void rehearse(const struct targets_check *real, const struct message *m,
                                                const struct hardening *defaults)
 {

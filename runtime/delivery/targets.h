@@ -51,7 +51,7 @@ struct targets_referral {
     struct targets_reading reading;   /* what the check has parsed from the request */
 };
 
-/* Resets the list of targets for a peer to check. For speed, it does not zero the text buffers. */
+/* For speed, this does not zero the text buffers. */
 static inline void targets_referral_init(struct targets_referral *r)
 {
     r->to = NULL;
@@ -111,11 +111,9 @@ struct message targets_put_api_error(const struct targets_check *c, uint8_t room
  * the user may subscribe to. */
 void targets_publish_api_error(const struct targets_check *c, slice reply);
 
-/* Returns whether a leaf node's message passes with the targets that its frame refers to this server. If not,
- * c->refusal says why. The leaf node's user need not have permissions. */
-bool targets_allow_delegated_by_peer(struct targets_check *c, const struct origin *, const struct message *);
+/* The leaf node's user need not have permissions. After false, c->refusal says why. */
+bool targets_allow_referral(struct targets_check *c, const struct origin *, const struct message *);
 
-/* Returns whether the user's reads are checked at any level. */
 static inline bool targets_reads_are_checked(const struct hardening *h, const struct principal *p)
 {
     return !h->ignore_reads || permissions_have_grants(p->perms) || principal_oidc_login(p) != NULL;
@@ -123,8 +121,8 @@ static inline bool targets_reads_are_checked(const struct hardening *h, const st
 
 /* ---- messages that need no check ---- */
 
-/* A cache of the reply subjects that a connection was last allowed to name, as the pattern `text`>, `text`*
- * or `text`. None of them is reserved, mapped or imported. */
+/* A cache of the reply subjects that a connection was last allowed to use: `text` followed by `wildcard`.
+ * None of them is reserved, mapped or imported. */
 enum { REPLY_MEMO_MAX = 114 };
 struct reply_memo {
     uint64_t stamp; /* the targets_reply_cache_generation at which the entry was checked */
@@ -147,7 +145,6 @@ static inline bool targets_is_jetstream_subject(slice subject)
     return subject.len > 0 && subject.ptr[0] == '$' && slice_starts(subject, SLICE_LIT("$JS."));
 }
 
-/* Returns whether the cache of allowed reply subjects is up to date and has this one. */
 static inline bool targets_reply_cache_has(const struct delivery *d, const struct reply_memo *k,
                                            const struct share *share, slice reply)
 {
@@ -167,8 +164,7 @@ static inline bool targets_has_leaf_nodes(const struct account *a)
            atomic_load_explicit(&a->leafnodes_elsewhere, memory_order_relaxed) > 0;
 }
 
-/* Returns whether an earlier check has shown that the user may name this reply subject. It then cannot lead
- * to the API either. */
+/* A reply subject that an earlier check has allowed cannot lead to the JetStream API either. */
 static inline bool targets_reply_is_cached(const struct delivery *d, const struct principal *p,
                                            const struct share *share, slice subject, slice reply)
 {
@@ -192,11 +188,9 @@ static inline bool targets_may_be_api_request(struct delivery *d, const struct p
            targets_leads_to_api_request(d, p, subject);
 }
 
-/* Returns whether a service import takes the subject to any account but the system account. `share` may be
- * NULL. */
+/* Imports from the system account do not count. `share` may be NULL. */
 bool targets_go_to_other_account(const struct share *share, slice subject);
 
-/* Returns whether an ack with this payload also requests the next message (+NXT). */
 static inline bool targets_ack_is_pull(slice data)
 {
     return slice_starts(data, SLICE_LIT("+NXT"));
@@ -249,17 +243,16 @@ bool targets_may_forward(struct targets_check *, const char *what, slice pattern
 /* Like targets_may_publish, for JetStream's deliveries, which may go where the user may only subscribe. */
 bool targets_may_deliver(struct targets_check *, const char *what, slice pattern, slice queue,
                          bool administers);
-/* With grants, a consumer may deliver only to the user's inboxes. */
+/* A user with grants may have a consumer deliver only to the user's own inboxes. */
 bool targets_may_receive_deliveries_on(struct targets_check *, const char *what, slice subject);
-/* Returns whether the server may read the pattern for the user. With `renames`, subjects change. */
+/* Returns whether the server may read the pattern for the user. `renames`: the copies get other subjects. */
 bool targets_may_read(struct targets_check *, const char *what, slice pattern, bool renames,
                       bool administers);
 /* Returns whether the subscribe deny list hides no subject of the pattern
  * (permissions_find_deny_for_stored_subjects), and the user could receive no message on them that bypasses
  * that list. */
 bool targets_deny_list_allows(struct targets_check *, const char *what, slice pattern, bool renames);
-/* Returns whether only subscribers get what JetStream sends to the subject, and no stream, mapping or import.
- */
+/* Returns whether no stream, mapping or import gets what JetStream sends to the subject. */
 bool targets_reach_only_clients(struct targets_check *, slice subject);
 
 /* ---- dead letters ---- */

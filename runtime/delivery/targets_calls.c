@@ -25,7 +25,6 @@ static const struct call_row {
              {".STREAM.RESTORE.", TARGETS_CALL_RESTORE, TYPE("stream_restore")}};
 enum { READING_CALLS = 3 }; /* the number of rows at the start of the table that are gets and pulls */
 
-/* Returns the table's row for the API request with whose name the text begins, or NULL. */
 static const struct call_row *find_request_row(slice text, bool with_gets)
 {
     if (!with_gets && !slice_starts(text, SLICE_LIT(".STREAM.")) &&
@@ -38,7 +37,7 @@ static const struct call_row *find_request_row(slice text, bool with_gets)
     return NULL;
 }
 
-/* Returns the subject from the first API request name on, or an empty slice. It scans for the letter E. */
+/* Returns the subject from the first API request name on, such as ".STREAM.CREATE.S", or an empty slice. */
 static slice find_request_name(slice subject, bool with_gets)
 {
     if (subject.len == 0 || memchr(subject.ptr, 'E', subject.len) == NULL)
@@ -94,7 +93,7 @@ static bool find_api_request(struct delivery *d, struct account *a, slice subjec
         return true;
     }
     f->is_imported = share != NULL && share_may_match_service_import(share, subject) &&
-                     api_guard_subject_can_map_to_match(d, a, subject, is_checked_api_request, f);
+                     api_guard_can_reach_goal_subject(d, a, subject, is_checked_api_request, f);
     if (f->is_imported)
         return true;
     if (targets_is_jetstream_subject(subject) && (call.len > 0 || targets_is_server_reply_subject(subject)))
@@ -185,7 +184,6 @@ bool targets_allow_request(struct targets_check *c, const struct message *m)
     return allowed;
 }
 
-/* Returns whether `holds` is true of PREFIX + `call`, for one of the request's prefixes. */
 static bool is_permitted_under_any_api_prefix(const struct targets_check *c,
                                               const struct targets_call *request, slice call,
                                               bool (*holds)(const struct permissions *, slice pattern))
@@ -204,7 +202,7 @@ bool targets_may_call_api(const struct targets_check *c, const struct targets_ca
     return is_permitted_under_any_api_prefix(c, request, call, permissions_publish_all);
 }
 
-/* A deny entry that protects some streams leaves the user an administrator of the others. */
+/* Deny entries that protect only some streams do not count, so the user still administers the others. */
 static bool is_allowed_for_any_stream_name(const struct permissions *p, slice pattern)
 {
     return permissions_publish_allow_covers(p, pattern) && permissions_publish_some(p, pattern);
@@ -232,7 +230,7 @@ bool targets_is_pull(const struct targets_check *c, slice subject)
     struct account *a = c->principal->account;
     subject = reply_prefix_strip(subject);
     return slice_starts(subject, SLICE_LIT("$JS.ACK.")) ||
-           api_guard_subject_can_map_to_match(c->delivery, a, subject, is_pull, NULL) ||
+           api_guard_can_reach_goal_subject(c->delivery, a, subject, is_pull, NULL) ||
            (memmem(subject.ptr, subject.len, NEXT, sizeof NEXT - 1) != NULL &&
             goes_to_leaf(c->delivery, a, subject));
 }

@@ -1,4 +1,4 @@
-/* targets_private.h: what the files of targets.h share. Its rules on threads and errors apply. */
+/* targets_private.h: what the files of targets.h share. The thread and error rules of targets.h apply. */
 #ifndef DELIVERY_TARGETS_PRIVATE_H
 #define DELIVERY_TARGETS_PRIVATE_H
 

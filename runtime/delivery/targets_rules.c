@@ -1,4 +1,3 @@
-/* The rules for one target: what the server may publish, deliver and read for a user. */
 #include "account/mapping.h"
 #include "account/reply_prefix.h"
 #include "base/log.h"
@@ -125,20 +124,18 @@ static bool is_own_inbox(const struct targets_check *c, slice pattern)
            (c->leaf_subject.len > 0 && targets_is_server_reply_subject(pattern));
 }
 
-/* Returns whether the subscriber lies in the cluster that has referred the target, and so checked it. */
 static bool was_checked_by_subscribers_cluster(const struct targets_check *c, const struct sub *s)
 {
     return c->sender != NULL && delivery_is_sub_in_leaf_cluster(s, c->sender);
 }
 
-/* Returns whether the pattern is so wide that it matches every inbox. The checks ignore such subscribers. */
+/* The checks of targets ignore subscribers with such a pattern. */
 static bool pattern_matches_every_inbox(slice pattern, slice subject)
 {
     return slice_eq_str(pattern, ">") || (subject.ptr[0] == '_' && permissions_begins_with_wildcard(pattern));
 }
 
-/* Returns the peers' verdict on whether a stream subscribes to the subject, for those subscribers that the
- * catalog does not show. */
+/* Only subscribers that the catalog does not show are queried. */
 static enum peer_verdict query_peers_for_streams(const struct targets_check *c, slice subject,
                                                  bool knows_cluster)
 {
@@ -199,7 +196,6 @@ static bool are_all_subs_local_or_via_peer(const struct targets_check *c, struct
     return are;
 }
 
-/* Returns whether the request can reach no JetStream except through the peer. */
 static bool request_goes_only_to_peer(const struct targets_check *c, const struct delivery_peer *peer)
 {
     struct delivery *d = c->delivery;
@@ -244,7 +240,7 @@ static bool delegate_target_check_to_peer(const struct targets_check *c, slice p
 }
 
 /* Returns a refusal text if a stream on another server may store the subject, or NULL. If that is unknown,
- * only JetStream requests are refused, or any subscriber on a Go server would block ordinary replies. */
+ * only JetStream requests are refused, so that a Go server's subscribers do not block ordinary replies. */
 static const char *describe_remote_capturing_stream(struct targets_check *c, slice pattern, bool by_jetstream,
                                                     bool knows_cluster)
 {
@@ -257,8 +253,8 @@ static const char *describe_remote_capturing_stream(struct targets_check *c, sli
     }
     const enum peer_verdict verdict = query_peers_for_streams(c, pattern, knows_cluster);
     c->must_wait |= verdict == PEER_PENDING && c->can_wait;
-    /* An MQTT client (no `referral`) has already waited for the verdict. A pending verdict is therefore the
-     * second check of a will or a released QoS 2 message, which a refusal would lose. */
+    /* An MQTT client (no `referral`) has already waited for the peer, so PEER_PENDING passes. This is then
+     * the second check of a will or a released QoS 2 message, which a refusal would lose. */
     return verdict == PEER_STREAM || (verdict == PEER_PENDING && c->referral != NULL) ||
                    (by_jetstream && verdict != PEER_CLIENTS)
                ? "a stream on another server may capture it"
@@ -335,7 +331,7 @@ static bool is_mapped(const struct share *share, slice pattern)
     return false;
 }
 
-/* An inbox needs no check: a user with a deny list can neither store nor read stored inboxes. */
+/* An inbox needs no check: a user with a deny list can neither store inbox messages nor read stored ones. */
 bool targets_reach_only_clients(struct targets_check *c, slice subject)
 {
     subject = reply_prefix_strip(subject);
@@ -345,8 +341,7 @@ bool targets_reach_only_clients(struct targets_check *c, slice subject)
             describe_what_captures_subject(c, subject, true) == NULL);
 }
 
-bool targets_allow_delegated_by_peer(struct targets_check *c, const struct origin *from,
-                                     const struct message *m)
+bool targets_allow_referral(struct targets_check *c, const struct origin *from, const struct message *m)
 {
     const char *taker = NULL;
     slice target = SLICE_EMPTY;
@@ -481,7 +476,7 @@ static bool may_subscribe_to_all(const struct permissions *p, slice pattern)
 
 /* Returns whether the pattern takes replies that the user may not read. Libraries put a random token after
  * the prefix of an inbox, so a leading wildcard reaches them only if another wildcard follows. */
-static bool matches_others_replies(const struct targets_check *c, slice pattern)
+static bool matches_other_users_inboxes(const struct targets_check *c, slice pattern)
 {
     char text[SUBJECT_MAX];
     struct codec_out inboxes = codec_out_on(text, sizeof text);
@@ -502,7 +497,7 @@ bool targets_may_read(struct targets_check *c, const char *what, slice pattern, 
                       bool administers)
 {
     const struct permissions *p = c->permissions;
-    if (matches_others_replies(c, pattern))
+    if (matches_other_users_inboxes(c, pattern))
         return targets_refuse(c, what, pattern,
                               READS
                               "it includes inboxes, so it needs an entry in subscribe for that prefix of "

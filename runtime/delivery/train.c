@@ -26,8 +26,8 @@ bool delivery_train_allows_headers(struct account *a, slice hdr)
 static bool takes_trains(const struct sub *sub)
 {
     if (delivery_kind(sub) >= DELIVERY_ROUTE) {
-        /* A proxy peer (import_stream.h) takes no trains, because it shares its connection with another
-         * target. */
+        /* A proxy peer (import_stream.h) takes no trains, because another receiver writes to the same
+         * connection. */
         const struct delivery_peer *peer = (const struct delivery_peer *)sub->target;
         return !sub_has_queue(sub) && peer->behind == NULL && !peer->answers;
     }
@@ -41,7 +41,7 @@ static bool takes_trains(const struct sub *sub)
     return service->takes_trains != NULL && service->takes_trains(service);
 }
 
-/* Adds the subscriptions' targets. Returns false if one takes no trains, or is there already. */
+/* Adds the subscriptions' receivers to `seen`. Returns false if one takes no trains, or is there already. */
 static bool add_targets(struct receivers *seen, struct sub *const *subs, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
@@ -106,8 +106,8 @@ enum train_scope delivery_train_begin(struct delivery *d, const struct origin *f
     return by_patterns ? TRAIN_MANY_SUBJECTS : TRAIN_ONE_SUBJECT;
 }
 
-bool delivery_train_admits(const struct delivery *d, const struct origin *from, const struct account *a,
-                           slice subject)
+bool delivery_train_may_add_subject(const struct delivery *d, const struct origin *from,
+                                    const struct account *a, slice subject)
 {
     return sublist_matches_alike(a->sublist, subject, d->scratch) && !needs_single_delivery(d, from, subject);
 }

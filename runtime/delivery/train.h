@@ -47,8 +47,8 @@ enum train_scope { TRAIN_IMPOSSIBLE, TRAIN_ONE_SUBJECT, TRAIN_MANY_SUBJECTS };
 enum train_scope delivery_train_begin(struct delivery *, const struct origin *, struct account *,
                                       slice subject);
 /* After TRAIN_MANY_SUBJECTS: returns whether a message with another subject may join the train. */
-bool delivery_train_admits(const struct delivery *, const struct origin *, const struct account *,
-                           slice subject);
+bool delivery_train_may_add_subject(const struct delivery *, const struct origin *, const struct account *,
+                                    slice subject);
 /* Delivers the train. Bit i of the result is set if message i found a receiver. */
 uint64_t delivery_train_publish(struct delivery *, struct origin *, struct account *, struct message_train);
 

@@ -370,7 +370,7 @@ void http_accept(struct client_host *host, const struct websocket_upgrade_host *
     c->speech = &speech;
     c->needs_secret = r->needs_secret;
     client_begin(c, host, CLIENT_HTTP, r->forwarded);
-    /* Mappings and imports beyond this server must not turn the message into a call of the API. */
+    /* The flag keeps mappings and imports on other servers from turning the message into an API request. */
     c->origin.unrequested = true;
     begin_request(c);
     if (r->is_late)

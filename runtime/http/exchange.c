@@ -91,7 +91,7 @@ static bool retries(struct client *c, int64_t until)
     return true;
 }
 
-static void fail_without_stream(struct client *c)
+static void retry_or_respond_no_stream(struct client *c)
 {
     const struct http *h = http_of(c);
     if (client_settings(c->host)->upgrade->peers == WEBSOCKET_NO_PEERS || !retries(c, h->began + SPREAD_NS))
@@ -100,7 +100,7 @@ static void fail_without_stream(struct client *c)
                     LOG_SLICE(subject_of(h)));
 }
 
-/* `may_repeat` is false if a subscriber may have got the message. */
+/* `may_repeat` is false if a subscriber may have got the message, which must then not be published again. */
 static void on_no_responders(struct client *c, bool may_repeat)
 {
     const struct http *h = http_of(c);
@@ -290,8 +290,8 @@ static bool is_allowed(struct client *c, struct message *m)
     const struct http_response forbidden = {.status = 403};
     h->error[0] = '\0';
     if (is_server_api_subject(NULL, NULL, subject_of(h)) ||
-        api_guard_subject_can_map_to_match(client_delivery(c), client_account(c), m->subject,
-                                           is_server_api_subject, NULL))
+        api_guard_can_reach_goal_subject(client_delivery(c), client_account(c), m->subject,
+                                         is_server_api_subject, NULL))
         http_refuse(c, forbidden, "\"%.*s\" leads to the JetStream API, $SYS or $MQTT, which HTTP cannot use",
                     LOG_SLICE(subject_of(h)));
     else if (!client_may_publish_message(c, m))
@@ -315,7 +315,8 @@ static bool is_within_rate(struct client *c)
     const int64_t until = c->conn.pause_timer.at;
     if (until < deadline_of(h))
         net_arm(l, &h->timer, until, attempt, c);
-    else /* Only closing the client releases its reservation of the rate limit. */
+    else /* The response closes the connection, because only that releases the reserved share of the rate
+            limit. */
         http_refuse(c, (struct http_response){.status = 429, .retry_ns = until - l->now, .closes = true},
                     "the rate limit of the user or its account is reached");
     return false;
@@ -340,9 +341,9 @@ static void attempt(void *client)
         return;
     h->has_stream =
         r->mode == HTTP_STORE && m.subject.len > 0 &&
-        api_guard_subject_can_map_to_match(d, client_account(c), m.subject, is_subject_stored_by_stream, d);
+        api_guard_can_reach_goal_subject(d, client_account(c), m.subject, is_subject_stored_by_stream, d);
     if (r->mode == HTTP_STORE && !h->has_stream && m.subject.len > 0 && knows_all_streams(c)) {
-        fail_without_stream(c);
+        retry_or_respond_no_stream(c);
         return;
     }
     h->number++;

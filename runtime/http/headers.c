@@ -107,7 +107,7 @@ static void put_value(slice value, struct codec_out *message)
     codec_out_put(message, SLICE_LIT("\r\n"));
 }
 
-/* Returns the header's priority as a source of the message ID, or 0 if it is no such source. */
+/* Returns the header's rank among those that can give the message ID (1 is the best), or 0 for any other. */
 static size_t rank_of(const struct websocket_settings *s, slice name)
 {
     for (size_t i = 0; i < s->id_header_count; i++) {
@@ -174,8 +174,8 @@ const char *http_headers_read(struct http_headers *h, const struct websocket_set
     return read_identity(h, rank, name, value);
 }
 
-/* Writes a digest of the parts. Their lengths are included, so that no other parts give the same bytes. */
-static void write_scope_digest(const slice *parts, size_t count, uint8_t text[SCOPE_TEXT])
+/* The parts' lengths are hashed too, so that no other parts give the same digest. */
+static void write_digest_for_message_id(const slice *parts, size_t count, uint8_t text[SCOPE_TEXT])
 {
     crypto_generichash_state state;
     uint8_t digest[SCOPE_BYTES];
@@ -204,7 +204,7 @@ void http_headers_end(struct http_headers *h, slice account, slice user, size_t 
         const slice parts[] = {account, user, slice_make(message->ptr, subject_len),
                                is_cloud_event ? h->event_source : SLICE_EMPTY};
         uint8_t scope[SCOPE_TEXT];
-        write_scope_digest(parts, countof(parts), scope);
+        write_digest_for_message_id(parts, countof(parts), scope);
         put_name(h, name, name, message);
         codec_out_put(message, slice_make(scope, sizeof scope));
         codec_out_byte(message, ':');

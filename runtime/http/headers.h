@@ -8,12 +8,11 @@
 
 #include <midge/memory.h>
 
-/* These validate an entry of http_publish_headers and of http_publish_id_headers. They return NULL, or why it
- * is invalid. */
+/* These validate an entry of http_publish_headers or http_publish_id_headers. They return NULL or an error.
+ */
 const char *http_headers_validate_allow_list_entry(slice entry);
 const char *http_headers_validate_id_header_name(slice name);
 
-/* Returns whether the text has no control character other than a tab. */
 bool http_is_plain_text(slice text);
 
 /* The headers of one request so far. It starts as zeros, and its slices point into the request's head. */

@@ -1,4 +1,3 @@
-/* http_private.h: the state of one HTTP client, which the files of runtime/http share. */
 #ifndef HTTP_HTTP_PRIVATE_H
 #define HTTP_HTTP_PRIVATE_H
 

@@ -125,7 +125,6 @@ static bool equals_ignoring_case(slice s, const char *low)
     return i == s.len && low[i] == '\0';
 }
 
-/* Validates the header, and sets c->alg and c->old. */
 static bool read_header(struct chunks *c, char err[JWT_ERROR_MAX])
 {
     const slice chunk = c->header;
@@ -307,7 +306,7 @@ static bool read_claims(struct jwt *t, slice text, bool generic, struct codec_ar
     t->name = p.name;
     t->subject = p.sub;
     t->key = in.public_key.len > 0 ? in.public_key : p.sub;
-    t->key_id = claims_id_of(t->key, arena);
+    t->key_id = claims_id_of_key(t->key, arena);
     t->expires = p.exp;
     t->issued = p.iat;
     t->not_before = p.nbf;
@@ -432,7 +431,7 @@ static bool verify_ml_dsa(const struct jwt *t, slice public_key)
         return false;
     codec_base64_encode(slice_make(sig, len), CODEC_BASE64_URL_RAW, text);
     return slice_eq(t->signature, slice_make(text, codec_base64_size(len, CODEC_BASE64_URL_RAW))) &&
-           nkey_verify_for(public_key, NKEY_FOR_JWT, t->signed_part, slice_make(sig, len));
+           nkey_verify_for_purpose(public_key, NKEY_FOR_JWT, t->signed_part, slice_make(sig, len));
 }
 
 bool jwt_is_signed_by(const struct jwt *t, slice public_key)
@@ -457,7 +456,6 @@ const struct claim_signer *jwt_signer(const struct jwt *account, slice id)
     return found;
 }
 
-/* Returns whether the JWT gives any authority to a post-quantum key. */
 static bool has_post_quantum_keys(const struct jwt *t)
 {
     bool has = nkey_alg_of(t->key) != NKEY_CLASSICAL;
@@ -820,10 +818,10 @@ bool jwt_write_with_seed(struct codec_out *out, const struct jwt_head *head, sli
     codec_out_byte(out, '.');
     if (ok && codec_out_ok(&claims))
         put_base64(out, codec_out_slice(&claims));
-    const slice sig =
-        ok && codec_out_ok(&claims) && codec_out_ok(out)
-            ? nkey_sign_for(seed, NKEY_FOR_JWT, slice_make(out->ptr + from, out->len - from), sig_room)
-            : SLICE_EMPTY;
+    const slice sig = ok && codec_out_ok(&claims) && codec_out_ok(out)
+                          ? nkey_sign_for_purpose(seed, NKEY_FOR_JWT,
+                                                  slice_make(out->ptr + from, out->len - from), sig_room)
+                          : SLICE_EMPTY;
     free(json);
     codec_out_byte(out, '.');
     if (sig.len > 0)

@@ -136,7 +136,6 @@ struct jwt_head {
  * object. Returns false if allocation or signing fails. The caller must also check codec_out_ok(out). */
 bool jwt_write(struct codec_out *out, const struct jwt_head *head, slice nats, enum codec_nkey_kind kind,
                const uint8_t seed[CODEC_NKEY_KEY]);
-/* Like jwt_write, with a seed of any algorithm. */
 bool jwt_write_with_seed(struct codec_out *out, const struct jwt_head *head, slice nats,
                          const struct nkey_seed *seed);
 

@@ -99,8 +99,8 @@ slice nkey_public_text(const struct nkey_seed *seed, char room[NKEY_TEXT_MAX])
     return ok ? nkey_write_public(&key, room) : SLICE_EMPTY;
 }
 
-slice nkey_sign_for(const struct nkey_seed *seed, enum nkey_purpose purpose, slice message,
-                    uint8_t room[NKEY_SIG_MAX])
+slice nkey_sign_for_purpose(const struct nkey_seed *seed, enum nkey_purpose purpose, slice message,
+                            uint8_t room[NKEY_SIG_MAX])
 {
     if (seed->alg == NKEY_CLASSICAL)
         return nkey_sign(seed->secret, message, room) ? slice_make(room, NKEY_SIG) : SLICE_EMPTY;
@@ -131,7 +131,7 @@ bool nkey_verify_raw(const struct nkey_public *key, enum nkey_purpose purpose, s
     return ok;
 }
 
-bool nkey_verify_for(slice public_key, enum nkey_purpose purpose, slice message, slice sig)
+bool nkey_verify_for_purpose(slice public_key, enum nkey_purpose purpose, slice message, slice sig)
 {
     struct nkey_public key;
     return nkey_read_public(public_key, &key) && key.kind != CODEC_NKEY_CURVE &&

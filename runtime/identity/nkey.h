@@ -29,9 +29,10 @@ bool nkey_verify(const uint8_t key[CODEC_NKEY_KEY], slice message, const uint8_t
 const char *nkey_why_unsupported(enum nkey_alg);
 /* These write the public key or the signature to `room` and return it. It is empty if OpenSSL fails. */
 slice nkey_public_text(const struct nkey_seed *, char room[NKEY_TEXT_MAX]);
-slice nkey_sign_for(const struct nkey_seed *, enum nkey_purpose, slice message, uint8_t room[NKEY_SIG_MAX]);
+slice nkey_sign_for_purpose(const struct nkey_seed *, enum nkey_purpose, slice message,
+                            uint8_t room[NKEY_SIG_MAX]);
 /* These return whether `sig` is a valid signature of `message` by the key, or the key with this text. */
 bool nkey_verify_raw(const struct nkey_public *, enum nkey_purpose, slice message, slice sig);
-bool nkey_verify_for(slice public_key, enum nkey_purpose, slice message, slice sig);
+bool nkey_verify_for_purpose(slice public_key, enum nkey_purpose, slice message, slice sig);
 
 #endif

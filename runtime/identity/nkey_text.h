@@ -37,7 +37,6 @@ struct nkey_seed {
 enum nkey_alg nkey_alg_of(slice text);
 /* Returns the name of the algorithm, as `allowed_algorithms` and OpenSSL spell it. */
 const char *nkey_alg_name(enum nkey_alg);
-/* Returns the bytes of a public key of the algorithm. */
 size_t nkey_raw_size(enum nkey_alg);
 
 /* These return false for a text that is no whole public key, or no seed. */

@@ -108,8 +108,7 @@ void trust_unref(struct trust *t)
     free(t);
 }
 
-/* Returns whether a trusted key has signed the JWT. Two operators may share a key, so all entries are tried.
- * With a NULL `now`, an operator's expiry does not count. */
+/* Operators may share a key, so all are tried. With a NULL `now`, an operator's expiry does not count. */
 static bool is_signed_by_trusted_key(const struct trust *t, const struct jwt *j, const int64_t *now)
 {
     for (size_t i = 0; (j->algorithms & t->refused) == 0 && i < t->key_count; i++) {

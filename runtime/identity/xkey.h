@@ -15,7 +15,6 @@ enum { XKEY_NONCE = 24, XKEY_MORE = 4 + XKEY_NONCE + 16 }; /* bytes that sealing
 enum { XKEY_X_WING_MORE = 3560 }; /* The bytes that encryption with an X-Wing key adds to a message. */
 #define XKEY_X_WING_VERSION "xkv2"
 
-/* Returns the bytes that encryption for this peer adds to a message. */
 size_t xkey_overhead(slice peer);
 /* Encrypts `plain` for `peer` and writes plain.len + xkey_overhead(peer) bytes to `to`. */
 const char *xkey_seal(const uint8_t own[CODEC_NKEY_KEY], slice peer, const uint8_t nonce[XKEY_NONCE],

@@ -207,11 +207,11 @@ bool xwing_seal(const uint8_t own[CODEC_NKEY_KEY], const struct nkey_public *pee
     struct session s;
     uint8_t room[NKEY_SIG_MAX];
     memcpy(to, XKEY_X_WING_VERSION, VERSION);
-    bool ok =
-        derive_keys(own, &k) && encapsulate(&s, peer, to) && schedule(&s, to, &k.public, peer) &&
-        hash_message(&s, plain) &&
-        nkey_sign_for(&k.signer, NKEY_FOR_SEALING, slice_make(s.signed_part, sizeof s.signed_part), room)
-                .len == SIGNATURE;
+    bool ok = derive_keys(own, &k) && encapsulate(&s, peer, to) && schedule(&s, to, &k.public, peer) &&
+              hash_message(&s, plain) &&
+              nkey_sign_for_purpose(&k.signer, NKEY_FOR_SEALING,
+                                    slice_make(s.signed_part, sizeof s.signed_part), room)
+                      .len == SIGNATURE;
     if (ok) {
         memcpy(to + HEAD, room, SIGNATURE);
         memcpy(to + HEAD + SIGNATURE, slice_ptr(plain), plain.len);

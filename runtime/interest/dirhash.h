@@ -126,7 +126,6 @@ static inline uint64_t dirhash_next(struct dirhash_pos *pos)
 
 /* ---- writers, under the owner's lock ---- */
 
-/* Makes room for one more entry with this hash. */
 void dirhash_reserve(struct dirhash *h, struct epoch_reader *r, uint64_t hash);
 
 /* Add; room was reserved. */

@@ -26,9 +26,9 @@ struct stamp {
     unsigned stripe;
 };
 
-/* Describes the subjects for which the last walk would have found the same patterns: those with its prefix,
- * its suffix and as many tokens between them. Acks, replies to one inbox and the keys of one bucket come in
- * such bursts, and each of them is too rare for the cache. */
+/* Describes the subjects for which the last tree walk would have found the same patterns: those with its
+ * prefix, its suffix and as many tokens between them. Acks, replies to one inbox and the keys of one bucket
+ * come in such bursts, and each of them is too rare for the cache. */
 struct last_walk {
     struct stamp stamp;
     size_t prefix_len; /* 0: none */
@@ -297,8 +297,8 @@ static void walk(struct sublist *sl, slice subject, struct sublist_scratch *sc)
     describe_walk(last, &sc->walk, subject, first.len);
 }
 
-/* Collects the words of matching patterns into sc->words, without the cache. Returns false for a subject with
- * an empty token. */
+/* Collects the subscription sets of matching patterns into sc->words, without the cache. Returns false for a
+ * subject with an empty token. */
 static inline bool walk_patterns(struct sublist *sl, slice subject, struct sublist_scratch *sc)
 {
     if (!is_like_last_walk(&sc->last, subject) || !is_current(&sc->last.stamp, sl)) {
@@ -312,7 +312,7 @@ static inline bool walk_patterns(struct sublist *sl, slice subject, struct subli
     return true;
 }
 
-/* Collects the words of matching patterns into sc->words. Returns whether the cache had them. */
+/* Collects the subscription sets of matching patterns into sc->words. Returns whether the cache had them. */
 static bool match_patterns(struct sublist *sl, slice subject, uint64_t hash, struct sublist_scratch *sc)
 {
     uint64_t key = hash ^ sl->id;

@@ -218,8 +218,7 @@ struct sublist_result {
 
 void sublist_result_free(struct sublist_result *res);
 
-/* A loop's own memory for matching: cache and stacks, shared by all accounts. `slot` numbers the loops from
- * 0. */
+/* Creates a loop's cache and stacks for matching in all accounts. `slot` numbers the loops from 0. */
 struct sublist_scratch *sublist_scratch_new(unsigned slot);
 void sublist_scratch_free(struct sublist_scratch *sc);
 

@@ -222,7 +222,7 @@ enum transform_function transform_token(slice token, slice *args)
     return TRANSFORM_WILDCARD;
 }
 
-/* The account-hash functions are replaced before compilation wherever they are allowed. */
+/* An account-hash function that reaches compilation is misplaced: elsewhere it was replaced before. */
 static const char *unknown_function_error(slice token)
 {
     static const char name[] = "account-hash";

@@ -42,7 +42,7 @@ void tree_close(struct tree *t);
 /* The node of a valid pattern, NULL when there is none. */
 struct tree_node *tree_find(struct tree *t, slice pattern);
 
-/* Returns the node of the pattern, which it creates if need be. A node that gets no word must be pruned. */
+/* Returns the pattern's node, which it creates if needed. Prune the node if it gets no subscription. */
 struct tree_node *tree_make(struct tree *t, struct epoch_reader *r, slice pattern);
 
 /* Takes out the node and those above it that hold nothing and lead to nothing. */
@@ -64,8 +64,7 @@ struct tree_walk {
 
 void tree_walk_free(struct tree_walk *w);
 
-/* All nodes whose patterns match a subject without empty tokens. The nodes stay
- * until epoch_leave. */
+/* Finds the nodes that match a subject without empty tokens. They stay valid until epoch_leave. */
 void tree_walk(const struct tree *t, slice subject, struct tree_walk *w);
 
 /* One bounded step over all non-zero words, in the way of dirhash_walk. */

@@ -45,7 +45,7 @@ enum { MQTT_NAME_HASH = 8, MQTT_BRIDGE_NAME = 2 * MQTT_NAME_HASH /* bytes */ };
 
 /* A publisher's request for a stream's PubAck (mqtt/delivery/capture_request.h). */
 struct mqtt_capture {
-    slice reply; /* the subject for the stream's PubAck */
+    slice reply;
     bool is_repeat;
     bool is_beyond_leaf; /* The publisher's JetStream is beyond a leaf connection. */
     bool was_taken;      /* output: a stream of this server has got the message */
@@ -55,8 +55,8 @@ struct mqtt_stream {
     /* The copies of republished messages (mqtt/stream/republish.c). All zero unless the stream leads. */
     struct mqtt_copies {
         bool is_loaded;  /* FACT_UNCOPIED has been read under this leader, and since the last rollback. */
-        uint64_t losses; /* the result of stream_losses when the fact was read */
-        uint64_t from;   /* The value that was last recorded or proposed, or 0 if there is no fact. */
+        uint64_t losses; /* the result of stream_losses when FACT_UNCOPIED was read */
+        uint64_t from;   /* The last recorded or proposed value of FACT_UNCOPIED, or 0 if there is none. */
         struct seqset unconfirmed;
         /* A *pass* sends the unconfirmed copies from `next` up to `through` again. */
         uint64_t next, through;
@@ -89,7 +89,7 @@ struct mqtt_hosted {
 enum mqtt_ingress {
     MQTT_INGRESS_TAKE,
     MQTT_INGRESS_IGNORE, /* The message has QoS 2, and another domain stores it until its PUBREL. */
-    /* The message's Response Topic may not come from an MQTT publisher of this account. */
+    /* The Response Topic may have been chosen outside this account, so the message gets MQTT_UNVOUCHED. */
     MQTT_INGRESS_MARK,
 };
 
@@ -111,10 +111,10 @@ struct mqtt_hooks {
                                     const struct stream_import *, slice subject, slice local);
         bool (*copy_crosses_service)(struct delivery *, const struct crossing *, slice unmapped,
                                      const struct message *);
-        /* [any] Returns the last token of a sealed reply subject (mqtt/delivery/sealed.h), or nothing. */
+        /* [any] Returns a reply subject's encrypted last token (mqtt/delivery/sealed.h), or nothing. */
         slice (*sealed_token)(slice subject);
-        /* Records a response on a sealed reply subject that has no stored copy. `is_last` marks the final
-         * one. */
+        /* Records a response to an encrypted reply subject that has no stored copy. `is_last` ends the
+         * series. */
         void (*note_response)(struct delivery *, struct account *responder, const struct answer *,
                               slice subject, bool is_last);
     } delivery;
@@ -136,7 +136,7 @@ struct mqtt_hooks {
         uint64_t (*interest_to_peer)(const struct leaf *, slice subject, slice queue, uint64_t count);
         /* Returns whether the peer's new subscription must be ignored. */
         bool (*refuses_interest)(struct leaf *, slice subject);
-        /* Follows a change of the peer's plain interest. Returns false on allocation failure. */
+        /* Handles a change of the peer's non-queue interest. Returns false on allocation failure. */
         bool (*note_interest)(struct leaf *, slice subject, bool gained);
         /* [any] Authorizes a message and sends it to the peer, as delivery_ops.send does. */
         bool (*send)(struct delivery *, struct origin *from, struct account *,
@@ -173,7 +173,7 @@ struct mqtt_hooks {
         bool (*may_use_headroom)(const struct incoming *);
         /* Call it after a reservation in the account's quota has succeeded, while `drain_ceiling` is set. */
         void (*note_room)(struct stream *);
-        /* Returns for how long a message ID in $MQTT_msgs marks a duplicate, if it is still known. */
+        /* Returns for how long $MQTT_msgs treats a repeat of this ID as a duplicate, if it has the ID. */
         int64_t (*id_window)(const struct incoming *, slice id);
         /* Counts an error reply. Returns true if it has written the reply to `out`, in MQTT's own form. */
         bool (*refuse)(struct stream *, slice reply, const struct js_failure *, struct codec_out *out);
@@ -200,8 +200,7 @@ struct mqtt_hooks {
         void (*close)(struct hosted_stream *);
         /* Keeps the subscriptions that only a leader has. Returns false if one has failed. */
         bool (*listen)(struct hosted_stream *, bool leads);
-        /* Serves a message for a subscription of `listen`. Returns false if it must come again after a
-         * turn. */
+        /* Handles a message for a subscription of `listen`. Returns false to get it again after a turn. */
         bool (*serve)(struct hosted_stream *, const struct internal_msg *, int64_t now);
         void (*turn)(struct hosted_stream *, int64_t now);
         void (*find_problems)(const struct hosted_stream *, const struct finding_sink *);
@@ -211,8 +210,8 @@ struct mqtt_hooks {
                                     const struct origin *from, const struct message *);
         /* [any] Appends the headers with MQTT_UNVOUCHED_LINE to `out`, and returns them. */
         slice (*mark)(slice hdr, struct byte_buf *out);
-        /* Does what stream_publish does, for a message with headers or a stream of a reserved kind. It may
-         * change the publish. */
+        /* Works like stream_publish, for a message with headers or a reserved stream. It may modify the
+         * publish. */
         bool (*publish)(struct hosted_stream *, struct stream_publish *, int64_t now);
         /* Publishes a stored copy of a message that the stream republishes, if that is an MQTT message.
          * Returns whether the copy had a receiver. */
@@ -252,8 +251,7 @@ static inline slice mqtt_topic_of_stored_subject(slice subject)
     return slice_starts(subject, prefix) ? slice_from(subject, prefix.len) : SLICE_EMPTY;
 }
 
-/* Returns whether another server would conclude from these headers that the message has a stored copy
- * (mqtt/delivery/copy.h). */
+/* Returns whether these headers tell another server that a stored copy exists (mqtt/delivery/copy.h). */
 static inline bool mqtt_copy_is_announced(slice hdr)
 {
     size_t at = MQTT_COPY_HEAD.len;

@@ -76,7 +76,7 @@ struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_s
     h->only_relays = settings->only_relays;
     h->relay_ops = mqtt_delivery_ops;
     h->relay_ops.send = relay_copy;
-    if (!h->only_relays) /* Without clients, the hash tables need no random seed. */
+    if (!h->only_relays) /* A server without MQTT clients needs no random hash seed. */
         env_random(clients->env, &h->seed, sizeof h->seed);
     /* Request IDs begin at the start time, so that a late reply to the previous process matches no
      * request. */

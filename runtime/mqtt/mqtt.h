@@ -31,9 +31,8 @@ struct mqtt_captor {
 struct mqtt_settings {
     slice site; /* The name of the site (mqtt/delivery/forward.h) that stamps retained values, or empty. */
     bool may_extend_hub; /* This server may share $MQTT_rmsgs with a hub, which has no site name. */
-    bool
-        only_relays; /* The server has no MQTT listener, and its host only stores copies (publish/relay.h). */
-    bool no_v5;      /* refuse MQTT 5 ("version: 3") */
+    bool only_relays;    /* The server has no MQTT listener, and only runs relays (publish/relay.h). */
+    bool no_v5;          /* refuse MQTT 5 ("version: 3") */
     bool reject_qos2_publish, downgrade_qos2_subscribe;
     /* A publisher is not disconnected when a stream that captures its message is full or unavailable. */
     bool ack_when_stream_full;
@@ -78,7 +77,7 @@ struct mqtt_settings {
     slice server_reference;
 };
 
-/* Creates the host. `clients` must outlive it. */
+/* Creates the server's MQTT state. `clients` must outlive it. */
 struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_settings *settings);
 /* Frees the host after the loops have ended. `r` is the calling thread's epoch reader. `h` may be NULL. */
 void mqtt_host_free(struct mqtt_host *h, struct epoch_reader *r);
@@ -118,7 +117,7 @@ void mqtt_accept_websocket(struct mqtt_host *h, struct websocket_upgrade *d,
 uint64_t mqtt_host_declined(const struct mqtt_host *h);
 
 /* [any] Returns the delivery operations for DELIVERY_MQTT, including the relay's `send`
- * (mqtt/delivery/edge.h). They live as long as the host. */
+ * (mqtt/delivery/edge.h). They live as long as `h`. */
 const struct delivery_ops *mqtt_host_relay_ops(const struct mqtt_host *h);
 
 /* The delivery operations for DELIVERY_MQTT. */

@@ -46,7 +46,6 @@ size_t net_conn_budgeted_input_bytes(const struct net_conn *c)
     return (c->spill_len + c->sink_at) / INPUT_STEP * INPUT_STEP;
 }
 
-/* Sets one of the connection's two counts of unfinished input, and updates the memory budget. */
 static void set_unfinished_input_bytes(struct net_conn *c, size_t *count, size_t bytes)
 {
     const int64_t before = (int64_t)net_conn_budgeted_input_bytes(c);

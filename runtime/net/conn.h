@@ -120,8 +120,8 @@ void net_conn_tls_back(struct net_conn *c);
 void net_conn_park(struct net_conn *c);
 void net_conn_resume(struct net_conn *c);
 
-/* Pauses the connection until the monotonic time `until`. If that is the loop's `now`, it only lets the other
- * connections go first. A second call replaces `until`. */
+/* Pauses the connection until the monotonic time `until`. With the loop's `now`, the connection only yields
+ * to the others. A second call replaces `until`. */
 void net_conn_pause(struct net_conn *c, int64_t until);
 /* Ends a pause in the next turn. Does nothing if there is none. */
 void net_conn_end_pause(struct net_conn *c);

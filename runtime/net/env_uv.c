@@ -75,7 +75,7 @@ struct real_loop {
     struct lender lender; /* Only a worker uses this (lending.h). */
     int64_t woken_at;     /* for a worker: when a wake-up began this turn, or 0 */
     struct borrower borrower;
-    bool wakes_workers;       /* this connection loop has woken a worker that it could have borrowed */
+    bool wakes_workers;       /* This connection loop has woken a worker instead of borrowing its loop. */
     bool may_borrow;          /* this connection loop runs the turn of the first worker that it wakes now */
     struct real_loop *wanted; /* the worker whose turn this connection loop is about to run */
     atomic_bool stopping;
@@ -281,8 +281,8 @@ static void end_turn_and_run_worker_turn(struct real_loop *l)
     own_connection_loop = l;
 }
 
-/* libuv sizes a stack by RLIMIT_STACK. A smaller default that the program has set for threads counts too,
- * unless it is as small as musl's. */
+/* libuv sizes a thread's stack by RLIMIT_STACK. If the program has set a smaller default stack size, the
+ * thread gets that size instead, unless it is as small as musl's default. */
 static int start_thread(uv_thread_t *thread, uv_thread_cb fn, void *arg)
 {
     enum { STACK_MIN = 2 << 20 };

@@ -16,7 +16,6 @@ struct pool_task {
 
 struct job_pool;
 
-/* Returns a pool of at most that many threads. */
 struct job_pool *job_pool_new(const char *thread_name, unsigned threads_max);
 /* Queues the task. Returns -errno if there is no thread and none can be started. */
 int job_pool_submit(struct job_pool *, struct pool_task *);

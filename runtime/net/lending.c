@@ -27,7 +27,7 @@ int64_t lending_now(void)
     return t.tv_sec * NS_PER_SECOND + t.tv_nsec;
 }
 
-static int64_t deadline_of(int64_t now, int timeout_ms)
+static int64_t deadline_after_timeout(int64_t now, int timeout_ms)
 {
     return timeout_ms < 0 ? INT64_MAX : now + timeout_ms * MS;
 }
@@ -57,7 +57,7 @@ void lender_record_turn(struct lender *l, int64_t began, int64_t now)
     l->last_turn = now;
 }
 
-/* A worker's thread wakes every LENDING_TICK_MS while it lends its loop, so turns must be more frequent. */
+/* A lending worker's thread wakes every LENDING_TICK_MS, so lending pays only for more frequent turns. */
 bool lender_should_lend(const struct lender *l, int64_t now)
 {
     return l->usual_gap < TICK / 4 && l->usual_turn < LENDING_TURN_NS && now - l->last_turn < TICK / 2;
@@ -102,7 +102,7 @@ void lender_wait_while_lending(struct lender *l, int epoll_fd, int timeout_ms)
 {
     struct pollfd events = {.fd = epoll_fd, .events = POLLIN};
     int64_t now = lending_now();
-    l->due = deadline_of(now, timeout_ms);
+    l->due = deadline_after_timeout(now, timeout_ms);
     while (now < l->due && lender_should_lend(l, now) && wakeup_may_sleep(l->wakeup)) {
         l->looks_at = least(l->due, now + TICK);
         int wait = (int)((l->looks_at - now + MS - 1) / MS);
@@ -146,7 +146,7 @@ static void give_back(struct lender *l, struct borrower *b)
     pthread_mutex_unlock(&l->lock);
 }
 
-/* Runs the worker's turns on this thread. Returns false if the worker's own thread must go on at once. */
+/* Returns false if the worker's own thread must take its loop back at once. */
 static bool run_worker_turns_on_this_thread(struct lender *l)
 {
     for (int turns = 0; turns < TURNS_MAX; turns++) {
@@ -155,7 +155,7 @@ static bool run_worker_turns_on_this_thread(struct lender *l)
         int timeout_ms = l->run(l);
         int64_t now = lending_now();
         lender_record_turn(l, began, now);
-        l->due = deadline_of(now, timeout_ms);
+        l->due = deadline_after_timeout(now, timeout_ms);
         if (wakeup_may_sleep(l->wakeup))
             return l->due > l->looks_at - MS && timeout_ms != 0; /* Timers are exact to a millisecond. */
         if (now - began > LENDING_TURN_NS)

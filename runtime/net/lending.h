@@ -28,7 +28,6 @@ enum { LENDING_TICK_MS = 2 };
     INT64_C(200000) /* Longer turns gain more from running beside the connection loop. \
                      */
 
-/* The state of a connection loop that runs workers' turns. Set the first two fields, and zero the rest. */
 struct borrower {
     struct wakeup *wakeup;
     /* Runs the connection loop on the calling thread until `is_back` is set, or the loop has ended. */
@@ -37,7 +36,6 @@ struct borrower {
     bool has_stand_in;   /* a worker's thread runs this loop; guarded by the lender's lock */
 };
 
-/* The state of a worker whose turns a connection loop may run. */
 struct lender {
     struct wakeup *wakeup;
     /* Runs one turn of the worker on the calling thread. Returns in how many ms the loop needs its own
@@ -59,21 +57,18 @@ void lender_init(struct lender *, struct wakeup *, int (*run)(struct lender *));
 void lender_destroy(struct lender *);
 /* [the thread that runs the worker's loop] Records a turn that a wake-up has caused. */
 void lender_record_turn(struct lender *, int64_t began, int64_t now);
-/* [the worker's thread] Returns whether the recent turns were frequent and short enough for
- * lender_wait_while_lending. */
+/* [the worker's thread] Returns whether the recent turns were frequent and short. */
 bool lender_should_lend(const struct lender *, int64_t now);
 /* [the worker's thread, between two turns] Lends the loop. Returns when `epoll_fd` has an event, `timeout_ms`
  * have passed
  * (-1: never), a borrowed turn has asked for this thread, or lending no longer pays. */
 void lender_wait_while_lending(struct lender *, int epoll_fd, int timeout_ms);
 
-/* [any] Returns whether borrowing is likely to succeed. */
 static inline bool lender_is_likely_borrowable(const struct lender *l)
 {
     return atomic_load_explicit(&l->is_open, memory_order_relaxed);
 }
-/* [the connection loop's thread, between two turns] Runs the worker's turn if its loop is free, and otherwise
- * wakes it. */
+/* [the connection loop's thread, between two turns] Wakes the worker only if its loop cannot be borrowed. */
 void lender_run_or_wake_worker(struct lender *, struct borrower *);
 
 #endif

@@ -110,7 +110,7 @@ void net_listener_set_guard(struct net_listener *s, struct net_guard guard)
     s->guard = guard;
 }
 
-void net_peer_text(struct env_pipe *pipe, char text[NET_ADDR_TEXT])
+void net_format_peer_address(struct env_pipe *pipe, char text[NET_ADDR_TEXT])
 {
     struct env_addr peer;
     text[0] = '\0';

@@ -21,13 +21,12 @@ struct net_listener_handler {
     bool vital; /* It goes on accepting after clients have taken their share of the descriptors. */
 };
 
-/* A filter that decides whether a new connection is passed to the `accepted` callback. */
 struct net_guard {
     /* [the loop that is to own the pipe] Returns false to refuse the peer: the listener then writes `*reply`
      * and closes the pipe. If this field is NULL, all peers are admitted. */
     bool (*admits)(const struct net_guard *, struct net_loop *, struct env_pipe *, slice *reply);
     void *ctx;
-    unsigned kind; /* A number by which the guard's owner tells its ports apart. */
+    unsigned kind; /* The guard's owner stores the kind of port here. */
 };
 
 /* [before it is opened] Gives the listener a copy of the guard. */
@@ -36,8 +35,7 @@ struct net_listener *net_listener_new(struct net_loops *g, const struct net_list
 /* [first loop] Listen: 0 or -errno. *bound is the real address, with the port that the system chose for port
  * 0. */
 int net_listener_open(struct net_listener *s, const struct env_addr *addr, struct env_addr *bound);
-/* [first loop] Looks `host` up, and listens there. Returns the port, which the system chooses for 0, or
- * -errno. */
+/* [first loop] Resolves `host` and listens there. Returns the port (a free one for 0) or -errno. */
 int net_listener_open_host(struct net_listener *s, struct env *env, const char *host, uint16_t port);
 /* [first loop] Accepts the connections that are in the kernel's backlog now. */
 void net_listener_accept_waiting(struct net_listener *s);
@@ -48,6 +46,6 @@ bool net_listener_close(struct net_listener *s);
 void net_listener_free(struct net_listener *s);
 
 /* Formats the address of a pipe's peer as net_addr_text does. The text is empty if the peer has gone. */
-void net_peer_text(struct env_pipe *pipe, char text[NET_ADDR_TEXT]);
+void net_format_peer_address(struct env_pipe *pipe, char text[NET_ADDR_TEXT]);
 
 #endif

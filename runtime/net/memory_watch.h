@@ -1,5 +1,5 @@
-/* memory_watch.h: measures the server's memory by a timer, and closes the connections with the largest
- * backlogs when it is exhausted (base/memory_budget.h). They end as slow consumers do. Input that is still
+/* memory_watch.h: measures the server's memory by a timer, and closes the connections that buffer the most
+ * when memory is exhausted (base/memory_budget.h). They end as slow consumers do. Input that is still
  * arriving counts as a backlog too.
  *
  * It runs on the first of the connection loops. One round visits each connection twice. */
@@ -28,7 +28,7 @@ struct memory_watch {
 void memory_watch_start(struct memory_watch *, struct net_loops *, struct log *,
                         bool (*is_link)(const struct net_conn *));
 
-/* [its loop] Returns the bytes of a connection's unfinished input that count toward the budget. */
+/* [loop that owns the connection] Counts only unfinished input. */
 size_t net_conn_budgeted_input_bytes(const struct net_conn *);
 
 #endif

@@ -22,7 +22,7 @@ static inline void pending_begin(struct table *t, struct pending *p, slice key)
     table_put(t, &p->item, key);
 }
 
-/* Sets or moves the timeout, which gets the request as its context. */
+/* Sets or moves the timeout. `on_timeout` gets `p` as its argument. */
 static inline void pending_arm(struct pending *p, struct net_loop *l, int64_t at, void (*on_timeout)(void *))
 {
     net_arm(l, &p->timer, at, on_timeout, p);

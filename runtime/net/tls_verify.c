@@ -460,7 +460,7 @@ static int compare_digests(const void *a, const void *b)
 }
 
 /* Returns false on allocation failure. */
-static bool list_authorities(struct net_tls_context *ctx)
+static bool collect_ca_digests(struct net_tls_context *ctx)
 {
     STACK_OF(X509) *all = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(ctx->ssl));
     if (all == NULL)
@@ -478,7 +478,7 @@ static bool list_authorities(struct net_tls_context *ctx)
 bool net_tls_trust(struct net_tls_context *ctx, const char *ca_file)
 {
     SSL_CTX *ssl = ctx->ssl;
-    if (ca_file != NULL ? !load_authorities(ssl, ca_file) || !list_authorities(ctx) : !trust_system(ctx))
+    if (ca_file != NULL ? !load_authorities(ssl, ca_file) || !collect_ca_digests(ctx) : !trust_system(ctx))
         return false;
     X509_STORE_set_get_issuer(SSL_CTX_get_cert_store(ssl), find_issuer);
     X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ssl), X509_V_FLAG_PARTIAL_CHAIN);

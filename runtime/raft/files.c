@@ -739,11 +739,11 @@ static bool parse_snapshot(const struct raft_files *f, uint8_t *bytes, size_t le
     return out->index > 0 && raft_peers_decode(slice_make(bytes + 20, peers), &out->peers, ids);
 }
 
-/* Frees the snapshot's bytes if it fails. */
-static int unseal_snapshot(const struct raft_files *f, struct raft_snapshot_file *s)
+/* On failure this frees the snapshot's bytes. */
+static int decrypt_snapshot(const struct raft_files *f, struct raft_snapshot_file *s)
 {
     struct byte_buf plain = {0};
-    const int rc = raft_snapshot_unseal(f->keys, s->data, &plain, &s->is_outdated);
+    const int rc = raft_snapshot_decrypt(f->keys, s->data, &plain, &s->is_outdated);
     if (rc == 0 && plain.len == 0)
         return 0;
     free(s->bytes);
@@ -776,7 +776,7 @@ int raft_files_load_snapshot(struct raft_files *f, uint64_t most, struct raft_sn
         return -EBADMSG;
     }
     out->bytes = bytes;
-    return f->keys != NULL ? unseal_snapshot(f, out) : 0;
+    return f->keys != NULL ? decrypt_snapshot(f, out) : 0;
 }
 
 static int encode_snapshot(const struct raft_files *f, const struct raft_snapshot_file *s,
@@ -805,7 +805,7 @@ int raft_files_draft_snapshot(const struct raft_files *f, const struct raft_snap
 {
     struct raft_snapshot_file stored = *s;
     SCOPED_BUF sealed = {0};
-    int rc = f->keys != NULL ? raft_snapshot_seal(f->keys, s->data, &sealed) : 0;
+    int rc = f->keys != NULL ? raft_snapshot_encrypt(f->keys, s->data, &sealed) : 0;
     if (sealed.len > 0)
         stored.data = buf_view(&sealed);
     if (rc == 0)

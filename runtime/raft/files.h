@@ -126,7 +126,7 @@ int raft_files_load_snapshot(struct raft_files *f, uint64_t most, struct raft_sn
                              raft_id *ids);
 /* Written and synced; older ones are removed with raft_files_drop_snapshots. */
 int raft_files_save_snapshot(struct raft_files *f, const struct raft_snapshot_file *s);
-/* Hands the file to the storage as an edit. It is durable only after that storage's next group commit. */
+/* The write is an edit, so it is durable only after the storage's next group commit. */
 int raft_files_write_snapshot_via_journal(const struct raft_files *f, struct storage_port *port,
                                           const struct raft_snapshot_file *s);
 /* The encoded bytes of a snapshot file, which the caller frees. Another thread may write them to disk. */

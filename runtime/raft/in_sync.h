@@ -5,8 +5,8 @@
 
 #include "raft/raft.h"
 
-/* Returns the last time at which the member's log matched a leader's live append, or at which it handed its
- * leadership over. Returns 0 if neither has happened since it started. */
+/* Returns when this member's log last matched a leader's new append, or when it last handed its leadership
+ * over. Returns 0 if neither has happened since it started. */
 int64_t raft_last_in_sync_time(const struct raft *);
 
 #endif

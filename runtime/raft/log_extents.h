@@ -27,13 +27,12 @@ struct log_extents {
  * bytes. Returns NULL on allocation failure. */
 struct byte_buf *log_extents_buffer_for_append(struct log_extents *r, struct storage_file *file,
                                                uint32_t block, uint64_t at, size_t size);
-/* Records that the block was cut to `size`, as a last extent without bytes. Returns 0 or -ENOMEM. */
+/* The truncation becomes a last extent without bytes. Returns 0 or -ENOMEM. */
 int log_extents_record_truncation(struct log_extents *r, struct storage_file *file, uint32_t block,
                                   uint64_t size);
 /* Moves all extents of `from` to the end of `to`. Calls no function of the storage. Returns false, and
  * changes nothing, on allocation failure. */
 bool log_extents_move(struct log_extents *to, struct log_extents *from);
-/* Removes all extents of a block that was deleted. */
 void log_extents_remove_for_block(struct log_extents *r, uint32_t block);
 /* Removes all extents, and keeps small buffers for reuse. */
 void log_extents_clear(struct log_extents *r);

@@ -440,7 +440,7 @@ static void file_sync_begin(struct raft_log *base)
     }
 }
 
-/* Fills `writes`, which has room for the extents that the storage gets and for one write more. */
+/* Lists the extents in l->writes, which must have room for all of them and for one more write. */
 static struct raft_log_told list_writes(struct file_log *l)
 {
     for (size_t i = 0; i < l->out.count; i++) {

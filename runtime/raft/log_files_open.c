@@ -189,7 +189,7 @@ static int recover(struct file_log *l, bool *damaged)
         if (rc != 0)
             return rc;
     }
-    /* A stop leaves the blocks that its snapshot has replaced (node_snapshot.c), and so can a crash. */
+    /* Blocks that the snapshot covers are left over after a server stop (node_snapshot.c) or a crash. */
     while (l->block_count > 0 && l->blocks[0].size > 0 && l->blocks[0].last < l->base.first) {
         rc = log_remove_block(l, 0);
         if (rc != 0)

@@ -97,7 +97,7 @@ int raft_log_keyring_make(const struct raft_log_keyring *k, uint32_t block, stru
 }
 
 /* The text is encrypted with block number 0, which no block of the log has. */
-bool raft_log_keyring_seal(const struct raft_log_keyring *k, slice plain, struct byte_buf *out)
+bool raft_log_keyring_encrypt(const struct raft_log_keyring *k, slice plain, struct byte_buf *out)
 {
     struct raft_block_key key;
     uint8_t file[CRYPT_KEY_FILE_MAX], nonce[CRYPT_NONCE_MAX];
@@ -110,8 +110,8 @@ bool raft_log_keyring_seal(const struct raft_log_keyring *k, slice plain, struct
     return sealed && !out->failed;
 }
 
-bool raft_log_keyring_unseal(const struct raft_log_keyring *k, slice sealed, struct byte_buf *out,
-                             bool *has_old_key)
+bool raft_log_keyring_decrypt(const struct raft_log_keyring *k, slice sealed, struct byte_buf *out,
+                              bool *has_old_key)
 {
     char text[512];
     struct crypt_key key;

@@ -35,11 +35,11 @@ int raft_log_keyring_make(const struct raft_log_keyring *k, uint32_t block, stru
                           uint8_t file[CRYPT_KEY_FILE_MAX]);
 /* Appends to `out` the key file of a new key, and then `plain` encrypted under that key. The keyring must
  * have a key. Returns false on allocation failure. */
-bool raft_log_keyring_seal(const struct raft_log_keyring *k, slice plain, struct byte_buf *out);
-/* Decrypts what raft_log_keyring_seal has written and appends the text. Sets *has_old_key if that needed the
- * previous key. After false, out->failed tells an allocation failure from a wrong key. */
-bool raft_log_keyring_unseal(const struct raft_log_keyring *k, slice sealed, struct byte_buf *out,
-                             bool *has_old_key);
+bool raft_log_keyring_encrypt(const struct raft_log_keyring *k, slice plain, struct byte_buf *out);
+/* Decrypts what raft_log_keyring_encrypt has written and appends the text. Sets *has_old_key if that needed
+ * the previous key. After false, out->failed tells an allocation failure from a wrong key. */
+bool raft_log_keyring_decrypt(const struct raft_log_keyring *k, slice sealed, struct byte_buf *out,
+                              bool *has_old_key);
 /* En- or decrypt bytes that lie at `at` of the block, in place. */
 int raft_block_key_apply(const struct raft_block_key *k, uint64_t at, uint8_t *bytes, size_t len);
 

@@ -25,7 +25,6 @@ struct raft_map {
 };
 
 void raft_map_free(struct raft_map *m);
-/* Makes room for n more entries. */
 void raft_map_reserve(struct raft_map *m, size_t n);
 /* Append the entry last + 1; room was reserved. */
 void raft_map_push(struct raft_map *m, uint64_t term, uint32_t size);
@@ -46,7 +45,6 @@ static inline uint64_t raft_map_last_term(const struct raft_map *m)
 {
     return m->range_count > 0 ? m->ranges[m->range_count - 1].term : m->base_term;
 }
-/* Returns the index of the first entry that has the same term as the entry `index`. */
 uint64_t raft_map_first_of_term(const struct raft_map *m, uint64_t index);
 /* Of an entry. */
 uint32_t raft_map_size(const struct raft_map *m, uint64_t index);

@@ -397,10 +397,10 @@ static int save_commit(struct raft_node *n)
     return rc;
 }
 
-/* Returns whether an effect is still carried out after a failed write, when nothing is promised, stored or
- * applied. The host must still learn which subjects this member has dropped and that it no longer leads, or
- * it would be wrong about both after a reopening. A leader's new entries are still sent, because followers
- * accept a transfer only if they have all entries before it. */
+/* Returns whether an effect is still carried out after a failed write. The node's owner must still learn of
+ * unsubscribes and of a lost leadership, or its state would be wrong after a reopening. A leader's new
+ * entries are still sent, because followers accept a leader transfer only if they have all earlier entries.
+ */
 static bool survives_error(const struct raft_effect *f)
 {
     return f->type == RAFT_DO_UNSUBSCRIBE ||

@@ -36,9 +36,8 @@ struct raft_host {
     void (*note)(void *ctx, const struct raft_effect *note);
     void (*arm)(void *ctx, int64_t deadline);
     void (*want_sync)(void *ctx);
-    /* Optional: the host calls raft_node_end_sync_deferral within RAFT_SYNC_DEFERRAL. Without it, no sync is
-     * deferred.
-     */
+    /* Optional. The callee must call raft_node_end_sync_deferral within RAFT_SYNC_DEFERRAL. If this is NULL,
+     * no sync is deferred. */
     void (*defer_sync)(void *ctx);
     void (*stored)(void *ctx, uint64_t index, const struct raft_append *ae); /* optional: for watching */
 };
@@ -57,8 +56,7 @@ struct raft_node_config {
     bool keep_commit;  /* the meta group: commit.idx */
     bool was_open; /* this process may have had the directory open before, and the journal may hold its writes
                     */
-    /* NULL, or the result of raft_node_copy_log for this member, whose log is volatile. The node copies it.
-     */
+    /* NULL, or this member's earlier volatile log, from raft_node_copy_log. The node copies it. */
     struct raft_log *former_log;
     struct raft_config raft;
     struct raft_peers boot; /* the members when the folder does not say; size 0: fail without */
@@ -99,8 +97,8 @@ void raft_node_tick(struct raft_node *n, int64_t now, int64_t wall);
 bool raft_node_time_of(struct raft_node *n, uint64_t index, int64_t *wall);
 /* Any other event. */
 enum raft_rc raft_node_event(struct raft_node *n, const struct raft_event *e, uint64_t *index);
-/* Passes an event whose refusal needs no handling, because it no longer applies, or because the caller
- * repeats it until it has had its effect. The host learns of a failed write in any case. */
+/* For an event whose refusal needs no handling, because the event is obsolete or the caller repeats it. A
+ * failed write is still reported to the node's owner. */
 static inline void raft_node_step_ignoring_result(struct raft_node *n, const struct raft_event *e)
 {
     (void)raft_node_event(n, e, NULL);
@@ -117,8 +115,8 @@ bool raft_node_sync_begin(struct raft_node *n);
 void raft_node_sync_run(struct raft_node *n);
 void raft_node_sync_end(struct raft_node *n, int64_t now);
 
-/* Replaces raft_node_sync_run if the node has a storage port. The storage syncs, and then calls `done` on the
- * port's thread, where the host calls raft_node_sync_end. */
+/* Replaces raft_node_sync_run if the node has a storage port. After the sync, `done` is called on the port's
+ * thread, and must lead to raft_node_sync_end. */
 void raft_node_sync_submit(struct raft_node *n, void (*done)(void *ctx), void *ctx);
 /* Adds what was asked for since then to that sync, if the storage has not begun it. Returns true if it has
  * done so; the host then owes no other sync. */
@@ -128,8 +126,8 @@ bool raft_node_sync_extend(struct raft_node *n);
 bool raft_node_owes_sync(const struct raft_node *n);
 bool raft_node_has_port(const struct raft_node *n);
 
-/* Save the upper layer's state at the applied index as a snapshot, synced, and compact the log. After
- * storage_begin_stop the storage may be left to save it, and the next start then compacts the log. */
+/* Saves `state`, the upper layer's state at the applied index, as a synced snapshot, and compacts the log.
+ * After storage_begin_stop the storage may save it instead, and the next start compacts the log. */
 enum raft_rc raft_node_snapshot(struct raft_node *n, int64_t now, slice state, bool force);
 /* The same without waiting for the disk. draft takes the state at the applied index, in place of an earlier
  * draft. save_draft, when all that the state speaks of is durable, has the storage write it; the log is

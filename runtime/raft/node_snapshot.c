@@ -38,9 +38,8 @@ void raft_node_void_drafts(struct raft_node *n)
     n->saving.is_void = true;
 }
 
-/* Returns true if the snapshot's fsync can be left to the server's stop. The log then stays uncompacted until
- * the next start, which reads it, so it has to be short. The meta group is excluded, because a start reads it
- * before replaying the journal. */
+/* A deferred fsync leaves the log uncompacted, and the next start reads all of it, so the log must be short.
+ * The meta group is excluded, because a start reads its snapshot before replaying the journal. */
 static bool can_defer_snapshot_fsync_to_stop(const struct raft_node *n, slice state)
 {
     return n->port != NULL && storage_is_stopping(n->port) && n->config.raft.managed && !n->volatile_log &&

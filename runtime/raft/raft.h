@@ -188,8 +188,8 @@ struct raft_append_response {
     bool success;
     bool receipt; /* without `success`: the entry is written, but not durable yet (receipts.c) */
     bool firm;    /* of a receipt: it may commit, because the entry survives a kill and its fsync is near */
-    /* A Go follower that has paused its applies requests a snapshot beyond `index`, to compact its log. The
-     * request says nothing about that log. midge only receives it. */
+    /* A Go follower that has paused applying entries requests a snapshot beyond `index`, to compact its log.
+     * The request says nothing about that log's content. midge never sends it. */
     bool wants_snapshot;
 };
 
@@ -433,8 +433,7 @@ void raft_get_status(const struct raft *r, struct raft_status *out);
 const struct raft_assignment *raft_get_assignment(const struct raft *r);
 /* Returns true while a message or a decision waits for RAFT_EV_DURABLE. */
 bool raft_is_holding(const struct raft *r);
-/* Returns true if entries commit without waiting for fsyncs (receipts.c), so that the log's fsync may begin
- * RAFT_SYNC_DEFERRAL later. */
+/* True while receipts commit entries (receipts.c), so that an fsync may begin RAFT_SYNC_DEFERRAL later. */
 bool raft_may_defer_sync(const struct raft *r);
 
 struct raft_peer_status {

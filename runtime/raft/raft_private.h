@@ -123,8 +123,7 @@ struct raft {
     struct raft_addr voted_to; /* the inbox that our last vote went to */
     raft_id leader;
     bool had_leader;
-    int64_t leap_waits_until;  /* See raft_should_defer_vote. It is 0 until a vote is deferred under this
-                                  leader. */
+    int64_t leap_waits_until;  /* When raft_should_defer_vote stops deferring, or 0 if it has not begun. */
     uint64_t followed_through; /* it has had no leader in a later term; UINT64_MAX: unknown */
     uint64_t led_in;           /* its term as the last leader that this process has known, or 0 */
     bool own_vote;             /* candidate: our own vote is on the disk */
@@ -188,7 +187,7 @@ struct raft {
     int64_t election_at, heartbeat_at, quorum_check_at, resend_vote_at, stream_check_at, probe_at;
     int64_t resend_every;
     int64_t lost_quorum_told;
-    int64_t busy_until;    /* RAFT_COMMIT_DELAY after the leader's last commit */
+    int64_t busy_until;    /* The time of the leader's last commit, plus RAFT_COMMIT_DELAY. */
     int64_t no_boot_until; /* see boot.c */
 
     struct raft_addr vote_inbox, append_inbox;
@@ -320,7 +319,6 @@ bool raft_streaming(const struct raft *r);
 enum raft_rc raft_propose(struct raft *r, uint64_t term, const struct raft_entry *entries, size_t count,
                           uint64_t *index);
 size_t raft_batches(const struct raft_entry *entries, size_t count);
-/* Returns the leader's append message that adds `entries` at the end of its log. */
 struct raft_msg raft_make_next_append_message(const struct raft *r, const struct raft_entry *entries,
                                               size_t count);
 uint64_t raft_append_own(struct raft *r, const struct raft_entry *entries, size_t count);
@@ -433,7 +431,6 @@ void raft_send_receipt(struct raft *r, struct raft_addr leader, uint64_t index);
  * RAFT_NOTE_WRITTEN if a quorum has the whole log. `own_is_firm` is raft_event.firm. */
 void raft_recv_receipt(struct raft *r, const struct raft_append_response *receipt, bool own_is_firm);
 /* Records the time of the entry that the leader is about to append. */
-/* Leader: ends the deferral of fsyncs, because a commit waits for them. */
 void raft_stop_deferring_fsyncs(struct raft *r);
 void raft_record_append_time(struct raft *r);
 

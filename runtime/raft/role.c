@@ -154,7 +154,7 @@ void raft_become_leader(struct raft *r)
     r->noop = r->log.last;
 }
 
-/* After a write error no vote or acknowledgement of this member could be trusted. */
+/* The member stops taking part, because after a write error its votes and acks could not be trusted. */
 void raft_close(struct raft *r)
 {
     if (r->role == RAFT_CLOSED)

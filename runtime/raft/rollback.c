@@ -9,7 +9,7 @@
  *      That includes a stream or consumer that begins again because all its members have lost their logs.
  *      Only the chosen first leader of a new group knows that no history was lost.
  *   2. A member whose committed entries contradict its leader's log reports RAFT_NOTE_DIVERGED.
- *   3. Under early clocks, a lost restart outranks the new history. So the members that have had a leader
+ *   3. If clocks were set back, a lost term outranks the new ones. So the members that have had a leader
  *      first try an election among themselves when they meet a log from a restart that they have not seen.
  *      If that restart belongs to their history and has committed an entry, they are no quorum. */
 #include "raft/rollback.h"

@@ -14,13 +14,13 @@ struct rewrite {
     bool is_outdated;
 };
 
-static bool is_midge_metadata_source_name(slice name)
+static bool is_midge_metadata_entry_name(slice name)
 {
     return slice_eq_str(name, "$midge") || slice_eq_str(name, "$midge.facts") ||
            slice_eq_str(name, "$midge.tier");
 }
 
-/* Replaces a source entry of the snapshot. `name` points into the state, after its one-byte length. */
+/* Replaces one entry of the snapshot's source list. `name` points into the state, after its length byte. */
 static void replace(struct rewrite *r, slice name, slice identity, slice prefix, slice new_name, uint64_t seq,
                     const struct byte_buf *new_identity)
 {
@@ -35,29 +35,29 @@ static void replace(struct rewrite *r, slice name, slice identity, slice prefix,
     r->copied = (size_t)(identity.ptr - r->state.ptr) + identity.len;
 }
 
-static void seal_source(void *rewrite, slice name, uint64_t seq, slice identity)
+static void encrypt_metadata_entry(void *rewrite, slice name, uint64_t seq, slice identity)
 {
     struct rewrite *r = rewrite;
     SCOPED_BUF sealed = {0};
-    if (!is_midge_metadata_source_name(name) || identity.len == 0)
+    if (!is_midge_metadata_entry_name(name) || identity.len == 0)
         return;
-    r->out->failed |= !raft_log_keyring_seal(r->keys, identity, &sealed);
+    r->out->failed |= !raft_log_keyring_encrypt(r->keys, identity, &sealed);
     replace(r, name, identity, SEALED, name, seq, &sealed);
 }
 
-static void unseal_source(void *rewrite, slice name, uint64_t seq, slice identity)
+static void decrypt_metadata_entry(void *rewrite, slice name, uint64_t seq, slice identity)
 {
     struct rewrite *r = rewrite;
     SCOPED_BUF plain = {0};
     bool has_old_key = false;
-    if (slice_starts(name, SEALED) && is_midge_metadata_source_name(slice_from(name, SEALED.len)) &&
-        raft_log_keyring_unseal(r->keys, identity, &plain, &has_old_key))
+    if (slice_starts(name, SEALED) && is_midge_metadata_entry_name(slice_from(name, SEALED.len)) &&
+        raft_log_keyring_decrypt(r->keys, identity, &plain, &has_old_key))
         replace(r, name, identity, SLICE_EMPTY, slice_from(name, SEALED.len), seq, &plain);
-    r->is_outdated |= has_old_key || (is_midge_metadata_source_name(name) && identity.len > 0);
+    r->is_outdated |= has_old_key || (is_midge_metadata_entry_name(name) && identity.len > 0);
     r->out->failed |= plain.failed;
 }
 
-static int rewrite_sources(struct rewrite *r, stream_state_source_fn fn)
+static int rewrite_metadata_entries(struct rewrite *r, stream_state_source_fn fn)
 {
     struct stream_state_head head;
     slice blocks;
@@ -68,16 +68,17 @@ static int rewrite_sources(struct rewrite *r, stream_state_source_fn fn)
     return r->out->failed ? -ENOMEM : 0;
 }
 
-int raft_snapshot_seal(const struct raft_log_keyring *keys, slice state, struct byte_buf *out)
+int raft_snapshot_encrypt(const struct raft_log_keyring *keys, slice state, struct byte_buf *out)
 {
-    return rewrite_sources(&(struct rewrite){.keys = keys, .state = state, .out = out}, seal_source);
+    return rewrite_metadata_entries(&(struct rewrite){.keys = keys, .state = state, .out = out},
+                                    encrypt_metadata_entry);
 }
 
-int raft_snapshot_unseal(const struct raft_log_keyring *keys, slice state, struct byte_buf *out,
-                         bool *is_outdated)
+int raft_snapshot_decrypt(const struct raft_log_keyring *keys, slice state, struct byte_buf *out,
+                          bool *is_outdated)
 {
     struct rewrite r = {.keys = keys, .state = state, .out = out};
-    const int rc = rewrite_sources(&r, unseal_source);
+    const int rc = rewrite_metadata_entries(&r, decrypt_metadata_entry);
     *is_outdated = r.is_outdated;
     return rc;
 }

@@ -100,7 +100,7 @@ void raft_take_transfer(struct raft *r, raft_id to)
 {
     if (r->observer || r->learner || r->role == RAFT_LEADER)
         return;
-    if (to != r->cfg.id) { /* The successor may hang. If not, its vote request resets this timer. */
+    if (to != r->cfg.id) { /* Campaign if the successor hangs. Its vote request resets this timer. */
         if (!r->paused && !r->yields && !r->transfer_pending)
             raft_election_in(r,
                              FALLBACK_DELAY + (int64_t)raft_random(r, RAFT_CAMPAIGN_MAX - RAFT_CAMPAIGN_MIN));

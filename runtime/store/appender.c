@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #define HUGE_FROM    (128u << 10) /* A larger buffer lies on huge pages. */
-#define HUGE_AHEAD   (8u << 20)   /* Spare bytes that avoid a copy on growth. Untouched pages cost nothing. */
-#define HUGE_DIVISOR 64           /* Huge pages may take 1/64 of a memory limit. */
+#define HUGE_AHEAD   (8u << 20) /* Spare capacity, so that growing needs no copy. Untouched pages are free. */
+#define HUGE_DIVISOR 64         /* Huge pages may take 1/64 of a memory limit. */
 
 static size_t partial_page_bytes(const struct appender *a)
 {
@@ -20,7 +20,6 @@ static bool may_use_huge_pages(const struct appender *a, size_t cap)
            (int64_t)huge_pages_size(cap) <= memory_budget_share(a->memory, HUGE_DIVISOR, INT64_MAX);
 }
 
-/* Frees the buffer, and takes the given one instead, which may be NULL. */
 static void replace_buffer(struct appender *a, uint8_t *pages, size_t cap, bool is_huge)
 {
     if (a->is_huge)

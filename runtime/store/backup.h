@@ -72,7 +72,8 @@ struct restore_options {
     const char *staging;             /* folder to build it in, on the same disk; what lies there is removed */
     slice account;                   /* for error texts */
     bool for_memory;                 /* `admit` gets the bytes as a memory store counts them */
-    /* Messages whose TTL has ended are kept, so that the stream expires them and writes their markers. */
+    /* If set, messages whose TTL has ended are restored too, so that the stream writes their delete markers.
+     */
     bool has_delete_markers;
     /* The totals, false refuses them: those that the archive states, before anything is stored, and again
      * whenever what it holds turns out to be more. Of an old backup (`msgs` is 0) the bytes of its files so

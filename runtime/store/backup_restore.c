@@ -306,8 +306,7 @@ static enum store_rc store_message(struct restore *r, const struct store_msg *e)
     return rc == STORE_OK ? admit_more(r) : rc;
 }
 
-/* A record whose headers lack their final empty line could not be told from a damaged one, so such headers
- * get that line. */
+/* Adds the final empty line to headers that lack it, because their record would otherwise look damaged. */
 static enum store_rc take_message(void *ctx, const struct store_msg *e)
 {
     if (e->hdr.len == 0 || !record_headers_end_elsewhere(e->hdr, e->data))

@@ -94,7 +94,7 @@ enum store_rc consumer_store_flush(struct consumer_store *, int64_t now, int64_t
 bool consumer_store_is_created(const struct consumer_store *);
 /* Returns true if all changes are written. */
 bool consumer_store_is_saved(const struct consumer_store *);
-/* Returns the counts of the changes so far, and of those that are written. `durable_seq` is 0. */
+/* Returns how many changes were made so far, and how many of them are written. `durable_seq` is 0. */
 struct store_progress consumer_store_progress(const struct consumer_store *);
 /* The changes that are not saved yet count as durable only after an fsync, also with a sync interval. */
 void consumer_store_require_sync(struct consumer_store *);

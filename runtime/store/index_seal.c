@@ -58,7 +58,7 @@ static bool decrypt_with_key(slice server_key, struct byte_buf *bytes)
     return fits;
 }
 
-bool index_unseal(const struct store_keys *keys, struct byte_buf *bytes)
+bool index_file_decrypt(const struct store_keys *keys, struct byte_buf *bytes)
 {
     if (!slice_starts(buf_view(bytes), SLICE_LIT(INDEX_SEAL_MAGIC)) || decrypt_with_key(keys->key, bytes) ||
         decrypt_with_key(keys->prev_key, bytes))

@@ -18,6 +18,6 @@
 void index_seal(const struct store_keys *, const struct store_host *, struct byte_buf *bytes);
 /* Decrypts the bytes with the key or the previous key, and leaves plain ones as they are. It empties the
  * buffer, and returns false, if they are damaged or neither key fits. */
-bool index_unseal(const struct store_keys *, struct byte_buf *bytes);
+bool index_file_decrypt(const struct store_keys *, struct byte_buf *bytes);
 
 #endif

@@ -77,9 +77,8 @@ size_t journal_group_size(const struct journal *);
 /* Writes that the last group was durable, unless it has done so. Without a later group, a start would take
  * damage to that one for a write that the crash has interrupted. It fails as journal_flush does. */
 int journal_confirm(struct journal *);
-/* Makes the memory budget count the journal's write buffer. Call it before the first write. */
+/* Call this before the first write. The budget then counts the journal's write buffer. */
 void journal_set_memory_budget(struct journal *, struct memory_budget *);
-/* Shrinks the write buffer after large group commits. */
 void journal_shrink_write_buffer(struct journal *);
 
 /* The generation that takes entries now; `full` when the next group begins a new one. */

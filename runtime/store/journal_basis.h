@@ -22,7 +22,6 @@
 
 /* Reads the bases of an edit, and adds them to the journal's group. The edit must follow. */
 void basis_add(struct journal *, struct disk *, const struct journal_entry *edit);
-/* Returns whether the edit removes a stream's block or its index.db. */
 bool basis_edit_removes_block_or_index(const struct journal_entry *edit);
 
 /* These return the number for a file with that content. */

@@ -5,7 +5,8 @@
 
 #include <errno.h>
 
-static const char *const update_set[] = {"meta.key", "meta.inf", "meta.sum"}; /* Only Go stages a key. */
+static const char *const update_set[] = {"meta.key", "meta.inf",
+                                         "meta.sum"}; /* Only the Go server writes meta.key.new. */
 static const char *const convert_set[] = {"meta.inf", "meta.sum", "o.dat", "meta.key"};
 #define UPDATE_SUFFIX  ".new"
 #define CONVERT_SUFFIX ".conv"
@@ -57,8 +58,8 @@ static enum store_rc finish_interrupted_go_meta_update(struct disk *d, const cha
     enum store_rc rc = check_file_against_meta_sum(d, dir, key, "meta.inf" UPDATE_SUFFIX);
     if (rc != STORE_OK)
         return rc == STORE_NOT_FOUND ? STORE_OK : rc;
-    rc = check_file_against_meta_sum(d, dir, key,
-                                     "meta.inf"); /* If both match, the staged one may not be durable. */
+    rc = check_file_against_meta_sum(
+        d, dir, key, "meta.inf"); /* If both files match meta.sum, meta.inf.new may not be durable. */
     return rc == STORE_NOT_FOUND ? files_finish_set(d, dir, UPDATE_SUFFIX, update_set, 2) : rc;
 }
 

@@ -6,11 +6,10 @@
 
 #include "store/store.h"
 
-/* Reloads a store that has failed, as its next change would. Returns the error that such a change would get.
- */
+/* Reloads a failed store, as its next change would, and returns the error that such a change would get. */
 enum store_rc store_recover_now(struct store *);
-/* Overwrites what the files still have of a removed message. That is complete, as an erase is, when the
- * durable watermark has passed it. Follows a store_remove that has succeeded. */
+/* Call this after a successful store_remove. The overwrite is complete when the durable watermark has passed
+ * it. */
 enum store_rc store_overwrite_removed_message(struct store *, uint64_t seq);
 
 #endif

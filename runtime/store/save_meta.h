@@ -14,7 +14,7 @@ enum store_rc store_save_meta(struct store *, slice meta);
 
 /* A space at the end of meta.inf marks a stream that has a tier.db. Other servers ignore the space, whereas
  * they would refuse a new JSON member. Every update removes it. Both functions block on the disk. */
-enum store_rc store_add_tier_mark_to_meta(struct store *);
-enum store_rc store_meta_has_tier_mark(struct store *, bool *is_marked);
+enum store_rc store_set_tier_flag_in_meta(struct store *);
+enum store_rc store_meta_has_tier_flag(struct store *, bool *is_marked);
 
 #endif

@@ -31,7 +31,7 @@ void source_header_name(const struct source_header *, struct codec_out *);
 
 struct source_table;
 
-/* Returns a table in which these sources are at 0, or NULL for more than SOURCE_MAX of them. */
+/* Returns a table with these stream sources at sequence 0, or NULL for more than SOURCE_MAX of them. */
 struct source_table *source_table_new(const slice *names, size_t count);
 void source_table_free(struct source_table *);
 

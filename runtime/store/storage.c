@@ -221,7 +221,6 @@ static int write_all(const struct storage_job *j)
     return 0;
 }
 
-/* Returns true if the job syncs files that were written before it, and writes nothing itself. */
 static bool is_fsync_only_job(const struct storage_job *j)
 {
     for (size_t i = 0; i < j->write_count; i++) {
@@ -231,13 +230,12 @@ static bool is_fsync_only_job(const struct storage_job *j)
     return j->direct && j->sync && j->write_count > 0;
 }
 
-/* Returns the number (base/shared_sync.h) that a shared sync must reach to make the job's writes durable. */
 static uint64_t shared_sync_ticket_needed_by_job(const struct storage_job *j)
 {
     return is_fsync_only_job(j) ? j->ticket : UINT64_MAX;
 }
 
-/* Returns how many of these jobs' fsyncs a file system sync would replace, or 0 if the first is synced. */
+/* Returns how many of these jobs' fsyncs a shared sync would replace, or 0 if the first job is synced. */
 static size_t count_shareable_fsyncs(const struct storage *st, const struct storage_job *j)
 {
     size_t count = 0;
@@ -325,9 +323,8 @@ static void add_time(struct storage *st, const struct storage_job *j)
                                                          .offset = (uint64_t)env_wall_ns(st->opt.env)});
 }
 
-/* Applies a job that is durable in the journal to the files, except for its `edits`. The writes come first,
- * while their files are open. They stay even if a later step lacks descriptors, since a replay repeats them.
- */
+/* Applies all of the job but its `edits`. The writes come first, while their files are open. They stay even
+ * if a later step lacks descriptors, since a replay repeats them. */
 static int apply_journaled_job(struct storage *st, struct storage_job *j)
 {
     int rc = writes_late(j) ? write_all(j) : 0;

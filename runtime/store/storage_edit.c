@@ -383,15 +383,15 @@ static void name_staged(const struct journal_entry *e, char staged[DISK_PATH_MAX
     snprintf(staged, DISK_PATH_MAX, "%s.tmp", path_of(e));
 }
 
-static int stage_replacement(struct storage *st, const struct journal_entry *e)
+static int write_temporary_replacement(struct storage *st, const struct journal_entry *e)
 {
     char staged[DISK_PATH_MAX];
     name_staged(e, staged);
     return storage_write_at(st->opt.disk, staged, DISK_CREATE | DISK_TRUNC, 0, e->bytes);
 }
 
-/* Returns how many leading edits may create their file directly, without a temporary file and a rename. That
- * is safe because nothing reads a new directory without meta.inf, or a first blocks.db that is unrecorded. */
+/* Only leading edits count. They need no temporary file, because nothing reads a new directory before it has
+ * a meta.inf, or a first blocks.db before that is recorded. */
 static size_t count_creations_without_rename(const struct storage_edits *l)
 {
     size_t count = 0;
@@ -410,7 +410,7 @@ static int create_file_or_stage_replacement(struct storage *st, const struct jou
     struct disk_file *f;
     int rc = disk_open_lasting(st->opt.disk, path_of(e), DISK_WRITE | DISK_CREATE | DISK_EXCL, &f);
     if (rc < 0)
-        return rc == -EEXIST ? stage_replacement(st, e) : rc;
+        return rc == -EEXIST ? write_temporary_replacement(st, e) : rc;
     *is_created = true;
     const ssize_t n = e->bytes.len > 0 ? disk_pwrite(f, e->bytes.ptr, e->bytes.len, 0) : 0;
     rc = disk_close(f);
@@ -424,7 +424,7 @@ static int stage(struct storage *st, const struct journal_entry *e, bool *is_cre
     struct disk *d = st->opt.disk;
     if (journal_replaces(e))
         return is_created != NULL ? create_file_or_stage_replacement(st, e, is_created)
-                                  : stage_replacement(st, e);
+                                  : write_temporary_replacement(st, e);
     int rc = e->kind == JOURNAL_MKDIR ? storage_make_dir(d, path_of(e), e->offset)
              : e->kind == JOURNAL_WRITE
                  ? storage_write_at(d, path_of(e), e->offset == 0 ? DISK_CREATE : 0, e->offset, e->bytes)
@@ -538,7 +538,7 @@ static bool apply_in_place(struct storage *st, const struct storage_edits *l, in
         const enum overwritten result = overwrite(st, e, is_stopping ? DISK_CREATE : 0);
         if (result == UNTOUCHED && i == 0 && !is_stopping)
             return false;
-        int rc = result == OVERWRITTEN ? 0 : stage_replacement(st, e);
+        int rc = result == OVERWRITTEN ? 0 : write_temporary_replacement(st, e);
         if (result == OVERWRITTEN || rc < 0)
             note_edit(st, e, rc);
         else

@@ -59,12 +59,12 @@ size_t storage_count_new_stores(struct disk *, const char *dir);
 
 struct storage *storage_of(const struct storage_port *);
 /* [any] Reports that a message was erased, of which the journal may have a copy. After a later storage_tick,
- * and at most every five seconds, the storage retires and unlinks all its segments. */
+ * and at most every five seconds, the storage retires and unlinks all journal segments. */
 void storage_note_erase(struct storage *);
-/* [any] Starts to delete the journal's present segments, and returns a ticket for
- * storage_segments_are_dropped. Requests that arrive meanwhile share the next deletion. */
-uint64_t storage_drop_segments(struct storage *);
-/* [any] Returns whether this ticket's segments are deleted; true for 0. A failed attempt is repeated. */
+/* [any] Starts to delete the present journal segments. Returns a number for storage_is_journal_drop_done.
+ * Requests that arrive meanwhile share the next deletion. */
+uint64_t storage_drop_journal_segments(struct storage *);
+/* [any] Returns whether that request's journal segments are deleted; true for 0. Failures are retried. */
 bool storage_segments_are_dropped(struct storage *, uint64_t ticket);
 /* Runs the storage's periodic work. One thread calls it every second, with the monotonic time in ns. It also
  * has the segments removed when they are much larger than the present load needs. */

@@ -138,7 +138,6 @@ void storage_mark_file_unsynced(struct storage_file *f)
     }
 }
 
-/* Returns true if the file is dirty, and no shared sync has followed its last change. */
 static bool awaits_fsync(const struct storage_file *f)
 {
     const uint64_t ticket = f->unsynced;
@@ -509,7 +508,7 @@ void storage_tick(struct storage *st, int64_t now)
         st->opt.wake(st->opt.wake_ctx);
 }
 
-uint64_t storage_drop_segments(struct storage *st)
+uint64_t storage_drop_journal_segments(struct storage *st)
 {
     const uint64_t ticket = atomic_fetch_add(&st->shed_requested, 1) + 1;
     atomic_store(&st->shed_due, true);
@@ -523,27 +522,27 @@ bool storage_segments_are_dropped(struct storage *st, uint64_t ticket)
     return atomic_load(&st->shed_done) >= ticket;
 }
 
-static bool is_dropping_segments(const struct storage *st)
+static bool is_dropping_journal_segments(const struct storage *st)
 {
     return st->dirty != NULL && st->dirty->next != NULL && st->dirty->generation <= st->shed_through;
 }
 
-static void note_segments_dropped(struct storage *st)
+static void finish_journal_drop_if_done(struct storage *st)
 {
-    if (!is_dropping_segments(st))
+    if (!is_dropping_journal_segments(st))
         atomic_store(&st->shed_done, st->shed_ticket);
 }
 
 void storage_shed_segments(struct storage *st)
 {
-    if (!atomic_load(&st->shed_due) || is_dropping_segments(st))
+    if (!atomic_load(&st->shed_due) || is_dropping_journal_segments(st))
         return;
     atomic_store(&st->shed_due, false);
     const uint64_t ticket = atomic_load(&st->shed_requested);
     st->shed_through = journal_generation(st->journal);
     if (journal_end_reuse(st->journal) == 0 && begin_segment(st) == 0) {
         st->shed_ticket = ticket;
-        note_segments_dropped(st);
+        finish_journal_drop_if_done(st);
         return;
     }
     st->journal_broken = true; /* The next group tries a new segment, and reports the error. */
@@ -622,8 +621,8 @@ static void sync_file_of_step(void *ctx, void *file)
         atomic_store(&((struct sync_step *)ctx)->rc, rc);
 }
 
-/* Returns the number of fsyncs that the segment still needs. A removed file needs none. */
-static size_t count_fsyncs(const struct dirty_list *l)
+/* Returns the number of fsyncs that the journal segment still needs. A removed file needs none. */
+static size_t count_pending_fsyncs(const struct dirty_list *l)
 {
     size_t count = 0;
     for (size_t i = l->synced; i < l->count; i++)
@@ -635,7 +634,7 @@ void storage_try_file_system_sync(struct storage *st)
 {
     size_t count = 0;
     for (const struct dirty_list *l = st->dirty; l != NULL; l = l->next)
-        count += count_fsyncs(l);
+        count += count_pending_fsyncs(l);
     shared_sync_run(st->opt.disk, count);
 }
 
@@ -645,7 +644,7 @@ static int sync_next_files(struct storage *st, struct dirty_list *l)
 {
     size_t count = 0, unsynced = 0, most = st->opt.parallel ? SYNCS_PER_STEP : SYNCS_PER_STEP / 4;
     if (l->synced == 0)
-        shared_sync_run(st->opt.disk, count_fsyncs(l));
+        shared_sync_run(st->opt.disk, count_pending_fsyncs(l));
     for (; l->synced + count < l->count && unsynced < most && count < FILES_PER_STEP; count++)
         unsynced += awaits_fsync(l->files[l->synced + count]);
     struct sync_step s = {.files = l->files + l->synced, .left = count};
@@ -678,7 +677,7 @@ static int retire_oldest(struct storage *st)
     pthread_mutex_unlock(&st->claim_lock);
     if (rc == 0) {
         drop_oldest_list(st);
-        note_segments_dropped(st);
+        finish_journal_drop_if_done(st);
     }
     return rc;
 }

@@ -89,7 +89,7 @@ struct storage_job {
     enum { JOB_PLAIN, JOB_RECREATES, JOB_REMOVAL_SYNCED, JOB_DELIVERED } stage;
     uint64_t group;       /* the number of the group that takes it; 0: it is held, or for the bulk thread */
     uint64_t bulk_before; /* for follows_bulk */
-    uint64_t ticket;      /* the shared_sync_ticket of all writes before the job */
+    uint64_t ticket;      /* The shared sync ticket that covers all writes before the job. */
     int rc;
 };
 

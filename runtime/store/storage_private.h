@@ -59,7 +59,7 @@ struct storage_file {
     atomic_bool vote_unsynced; /* tav.idx needs an fsync too. See storage_file_add_vote. */
     /* The generation of the dirty list that the file joined last. It belongs to the thread of storage_run. */
     uint64_t listed;
-    uint64_t group_ticket; /* The ticket of the writes that the running group syncs. */
+    uint64_t group_ticket; /* The shared sync ticket of the writes in the running group commit. */
     bool is_pinned;        /* [the thread of storage_run] The running group commit holds the descriptor. */
     /* The file is part of the running group. This field and the next two belong to the thread that runs the
      * store's job. */
@@ -156,8 +156,8 @@ struct storage {
     } tick;                      /* belongs to storage_tick's thread */
     /* The seconds since the last group of the journal, up to QUIET_DONE; see storage_confirm_journal. */
     atomic_uint quiet;
-    _Atomic uint64_t shed_requested, shed_done; /* the last tickets of storage_drop_segments */
-    uint64_t shed_ticket;  /* becomes `shed_done` when the segments that are being deleted are gone */
+    _Atomic uint64_t shed_requested, shed_done; /* The last journal deletion requested, and done. */
+    uint64_t shed_ticket;  /* The value for `shed_done` once the current journal segments are deleted. */
     uint64_t shed_through; /* the segments up to this generation are unlinked as soon as possible */
 
     _Atomic uint64_t scarce_segment; /* while space is scarce: the size at which a segment is full; else 0 */
@@ -190,7 +190,6 @@ struct storage_calls {
 /* Runs all items, about `count` of them, on several threads if that pays. Returns when all are done. */
 void storage_in_parallel(const struct storage *st, const struct storage_calls *calls, size_t count);
 
-/* Records that the file or directory has just changed, and needs an fsync. */
 void storage_mark_file_unsynced(struct storage_file *f);
 /* Fsyncs a file, and records a failure for storage_suspect. */
 int storage_sync_file(struct storage_file *f);
@@ -225,7 +224,7 @@ void storage_confirm_journal(struct storage *st);
 bool storage_retire_step(struct storage *st);
 /* [bulk thread] Syncs some files of the segment that is retiring. Returns false if there is none. */
 bool storage_sync_retiring(struct storage *st);
-/* Tries to replace the fsyncs that all segments still need by one sync of the file system. */
+/* Tries to replace the fsyncs that all journal segments still need by one sync of the file system. */
 void storage_try_file_system_sync(struct storage *st);
 /* Syncs the files of all segments, and retires all segments except the current one. */
 int storage_retire_all(struct storage *st);

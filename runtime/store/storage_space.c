@@ -54,7 +54,8 @@ static void adjust_reserve(struct storage *st, uint64_t space, uint64_t headroom
     } else if (!st->has_reserve && space >= headroom && space < AMPLE_FREE_BYTES) {
         st->has_reserve = preallocate_file(st, RESERVE_FILE, headroom / RESERVE_PART);
         (void)preallocate_file(st, START_FILE,
-                               headroom / RESERVE_PART / 2); /* A start also tries without it. */
+                               headroom / RESERVE_PART /
+                                   2); /* If this fails, a start tries the replay anyway. */
     }
     st->adjusts_reserve = false;
 }

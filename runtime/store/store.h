@@ -177,8 +177,7 @@ struct store_progress {
     uint64_t written;     /* counts changes */
     uint64_t durable;     /* the durable watermark: changes up to here survive a power cut */
     uint64_t durable_seq; /* the highest sequence that may be shown when nothing undurable may be */
-    /* At a failure: the rollback keeps the messages up to this sequence, although `durable` may not cover
-     * them. */
+    /* After a failure, the rollback keeps the messages up to this sequence, even beyond `durable`. */
     uint64_t kept_seq;
 };
 

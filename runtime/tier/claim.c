@@ -142,14 +142,14 @@ enum claim_verdict claim_prove(struct tier_service *s, struct tier_claim *c, str
     return v == CLAIM_HOLDS ? find_tip(s, c, e) : v;
 }
 
-bool claim_find_later_history(struct tier_service *s, struct tier_claim *c, enum claim_verdict v,
-                              bool *is_outdated, struct bucket_error *e)
+bool claim_find_later_checkpoint(struct tier_service *s, struct tier_claim *c, enum claim_verdict v,
+                                 bool *is_outdated, struct bucket_error *e)
 {
     char key[BUCKET_KEY_MAX];
     bool is_right_bucket = v == CLAIM_SUCCEEDED;
     if (v == CLAIM_SUCCEEDED && (v = follow_links(s, c, &c->tip, e)) == CLAIM_HOLDS)
         v = find_tip(s, c, e);
-    /* The link to a history's first checkpoint stays for as long as that history. */
+    /* This key exists as long as the history does, so it identifies the right bucket. */
     link_key(c, (struct tier_object){0}, key);
     if (v == CLAIM_UNKNOWN ||
         (v == CLAIM_MISSING && !is_right_bucket && !service_find(s, key, &is_right_bucket, e)))

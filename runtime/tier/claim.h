@@ -69,10 +69,10 @@ enum claim_verdict {
  * fails. */
 struct tier_claim claim_of(const struct manifest *);
 enum claim_verdict claim_prove(struct tier_service *, struct tier_claim *, struct bucket_error *);
-/* Sets *is_outdated to whether the bucket has a later checkpoint of the claim's own history, after a proof
- * has refused the claim. The result is false for another bucket, and for the rehearsal of a recovery. */
-bool claim_find_later_history(struct tier_service *, struct tier_claim *, enum claim_verdict,
-                              bool *is_outdated, struct bucket_error *);
+/* Call this after the bucket has refused the claim. Sets *is_outdated if the bucket has a later checkpoint of
+ * the same stream, but never for another bucket or a rehearsed recovery. Returns false on a bucket error. */
+bool claim_find_later_checkpoint(struct tier_service *, struct tier_claim *, enum claim_verdict,
+                                 bool *is_outdated, struct bucket_error *);
 /* Sets *found to whether the bucket has a marker object with this suffix for the claim's checkpoint. */
 bool claim_find_marker(struct tier_service *, const struct tier_claim *, const char *suffix, bool *found,
                        struct bucket_error *);

@@ -5,8 +5,8 @@
  * messages back. It is deleted a second time after BUCKET_LATE_NS, in case a put that was reported as failed
  * has completed since. Only then is it forgotten.
  *
- * The grace period is counted in *running time*, so that no wall clock shortens it. Each checkpoint records
- * that time with the objects that it releases, and a start or another replica continues from there.
+ * The grace period counts only while the stream is open, so no wall clock shortens it. Each checkpoint
+ * records that time with the objects that it releases, and a start or another replica continues from there.
  *
  * An erase, a reclaim and a full bucket skip the grace period, but nothing skips the time in which the
  * original of a clone can object (claim.h). */
@@ -67,7 +67,7 @@ static void deletion_done(struct tier_job *job)
     free(d);
 }
 
-/* Returns the grace period clock at the last checkpoint that dropped an object, or 0. TIER_CLOSE uses 1. */
+/* Returns the grace period clock at the last checkpoint that dropped an object, or 0 if none has. */
 static int64_t last_garbage_release_time(const struct manifest *m)
 {
     int64_t last = 0;
@@ -113,8 +113,8 @@ static bool checkpoint_may_list_erased_segment(const struct manifest *m,
     return false;
 }
 
-/* Returns whether the operator has given the object up, by `tier reclaim` or by lowering a limit. A lower
- * limit does not count for messages whose replacements still wait for their upload. */
+/* The operator does so by `tier reclaim` or by lowering a limit. A lower limit does not count for messages
+ * whose replacements still wait for their upload. */
 static bool has_operator_waived_grace_period(const struct tier *t, const struct tier_garbage *g)
 {
     return tier_reclaims(t, g) ||

@@ -49,7 +49,7 @@ enum store_rc tier_compare_disk(struct tier *t)
     return rc == STORE_OK ? tier_save_now(t) : rc;
 }
 
-void tier_compare_local_store(struct tier *t)
+void tier_find_messages_disk_lacks(struct tier *t)
 {
     t->uncompared = UINT64_MAX;
     find_incomplete(t);
@@ -73,8 +73,7 @@ static const struct tier_segment *next_to_evict(const struct tier *t)
     return i < m->count && m->segments[i]->first <= t->incomplete ? m->segments[i] : NULL;
 }
 
-/* Returns the part of a range that the local store has lost to damage, as far as its record of losses tells.
- * The store counts a damaged message until it has read its blocks again. */
+/* The store's record of losses is used, because its counts include damaged messages until it rereads them. */
 static struct store_range lost_part_of_range(const struct tier *t, struct store_range r)
 {
     const struct store_range lost = store_loss_of(t->local).span;
@@ -205,8 +204,8 @@ uint64_t tier_count_missing_locally(struct tier *t, uint64_t *bytes)
     return lacking;
 }
 
-/* Returns whether uploaded segments hold the messages that the local store has lost. The segments at both
- * ends of `lost` must have more messages than the disk, or the loss happened before their upload. */
+/* The segments at both ends of `lost` must have more messages than the disk. Otherwise the loss happened
+ * before their upload, and they lack the messages too. */
 static bool is_loss_covered_by_segments(struct tier *t, struct store_range lost)
 {
     const struct manifest *m = &t->manifest;
@@ -215,7 +214,6 @@ static bool is_loss_covered_by_segments(struct tier *t, struct store_range lost)
            has_fewer_messages_locally(t, first) && has_fewer_messages_locally(t, last);
 }
 
-/* Makes the local store forget a loss once the tier serves those messages. */
 static void forget_loss_if_covered(struct tier *t)
 {
     const struct store_range lost = store_loss_of(t->local).span, covered = t->covered_loss;

@@ -117,8 +117,7 @@ void tier_watch_disk(struct tier *t)
         t->options.wake(t->options.hooks.ctx);
 }
 
-/* Returns whether the segment is older than the age up to which messages stay on the disk. A segment from the
- * future counts as old, because the clock has been set back by an unknown time. */
+/* A segment with a future timestamp counts as old, because the clock was set back by an unknown time. */
 static bool is_older_than_local_retention(struct tier *t, const struct tier_segment *s)
 {
     return wrap_sub(s->newest_ts, t->view.wall) > CLOCK_TOLERANCE ||
@@ -251,9 +250,9 @@ static bool is_upload_due(struct tier *t)
     return pending >= SMALL_UPLOAD || tier_is_time(t, t->leading.small_upload_at);
 }
 
-/* Starts the upload of a wave of consecutive segments. The part of the backlog that will be evicted at once
- * may go into larger segments. If the manifest has a purge whose replacing messages are not uploaded yet
- * (frozen.h), the wave leaves room for new messages, so that it can reach the stream's end. */
+/* Starts the upload of a wave. Messages that will be evicted at once may go into larger segments. If the
+ * manifest has a purge whose replacing messages are not uploaded yet (frozen.h), the wave leaves room for new
+ * messages, so that it can reach the stream's end. */
 static void start_upload(struct tier *t)
 {
     const struct tier_settings *c = &t->settings;
@@ -391,9 +390,9 @@ void tier_before_purge(struct tier *t)
         l->frozen = frozen_new(&t->manifest);
 }
 
-/* Returns whether a checkpoint must be stored although the manifest is in the middle of a change, because
- * only that frees the space for which uploads wait. If the change removes messages that newer ones replace,
- * that needs the operator's reclaim. */
+/* Returns whether uploads wait for space that only a checkpoint frees, so that one must be stored in the
+ * middle of a change of the manifest. If the change removes messages that newer ones replace, the operator
+ * must have run `midge tier reclaim`. */
 static bool checkpoint_cannot_wait(struct tier *t)
 {
     const struct manifest *m = &t->manifest;

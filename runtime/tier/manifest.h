@@ -117,9 +117,9 @@ struct tier_garbage {
     struct tier_object object;
     uint64_t since;           /* Checkpoints of versions below this one may name the object. */
     struct store_range range; /* For a segment: a range that includes all its sequences. */
-    int64_t released; /* The stream's running time at the first checkpoint without the object, or 0. */
-    bool urgent;      /* The object gets no grace period. */
-    bool replaced;    /* its messages live on in another segment */
+    int64_t released;         /* The grace period clock at the first checkpoint without the object, or 0. */
+    bool urgent;              /* The object gets no grace period. */
+    bool replaced;            /* its messages live on in another segment */
     /* How often the leader has deleted the object, and when it last did so. These two fields are not
      * encoded. */
     unsigned deletions;
@@ -256,7 +256,7 @@ bool segment_may_have(const struct tier_segment *, uint64_t seq);
 /* Returns the size of a message as the file store counts it. */
 uint32_t tier_message_size(size_t subject, size_t hdr, size_t data);
 
-/* Returns the subject with one more reference, for a row. */
+/* Returns the manifest's shared copy of the subject, and adds a reference to it. */
 struct tier_subject *manifest_intern(struct manifest *, slice subject);
 /* Frees a segment's rows, and changes no count. */
 void manifest_free_rows(struct manifest *, struct tier_segment *);
@@ -265,7 +265,7 @@ void manifest_retire_rows(struct manifest *, struct tier_segment *);
 void manifest_set_stale(struct manifest *, struct tier_segment *, bool stale);
 /* Frees a segment that is not in the list. It may be NULL. */
 void manifest_free_segment(struct manifest *, struct tier_segment *);
-/* Makes room for one more segment and so much more garbage. */
+/* Makes room for one more segment and for `garbage` more garbage objects. */
 void manifest_reserve(struct manifest *, size_t garbage);
 /* Inserts a segment whose range is free, and takes ownership of it. This function and the next three need
  * room from manifest_reserve. */

@@ -188,7 +188,7 @@ static enum store_rc find_one(struct tier *t, uint64_t seq, struct tier_hit *hit
 
 /* ---- the store's reads ---- */
 
-/* Returns the result `rc` of a local read of first..last, or STORE_AGAIN if the disk lacks a message there.
+/* Returns `rc`, the result of a local read of first..last, or STORE_AGAIN if the disk lacks a message there.
  */
 static enum store_rc result_or_retry_if_local_gap(struct tier *t, enum store_rc rc, uint64_t first,
                                                   uint64_t last)
@@ -299,7 +299,7 @@ enum store_rc tier_batch(struct store *s, struct store_filter f, uint64_t from, 
         return rc;
     const struct segment_index *x = hit.segment->index;
     const uint8_t *body = out->hdr.ptr;
-    for (const struct index_entry *e = hit.entry, *end = tier_live_range_end(hit.segment, e);
+    for (const struct index_entry *e = hit.entry, *end = tier_end_of_loaded_entries(hit.segment, e);
          *count < max && e < end; e++) {
         if (!segment_matches(hit.segment, f, e))
             continue;

@@ -483,8 +483,7 @@ static int64_t grace_period_update_interval(int64_t grace)
     return (int64_t)min_u64((uint64_t)grace / 16, BUCKET_LATE_NS);
 }
 
-/* Adds `elapsed` to the time that a deleted stream has spent in its grace period. Returns how long to wait,
- * or -1 if the period is over. */
+/* Adds `elapsed` to the time already spent. Returns how long to wait, or -1 if the period is over. */
 static int64_t advance_deleted_stream_grace_period(const struct reaping *r, int64_t grace, int64_t elapsed)
 {
     const char *suffix = strchr(r->name, '=');

@@ -18,7 +18,7 @@ struct audit {
     bool is_marked; /* A clone has marked the stream as deleted. */
     bool is_disputed;
     bool is_brief;
-    bool vets, is_outdated; /* Whether to look for a later history in the bucket, and the result. */
+    bool vets, is_outdated; /* `vets`: look for a later checkpoint. `is_outdated`: one exists. */
     /* For the skip command: the segment that may be lost, the position of its index, and whether this stream
      * may write to the bucket. */
     struct tier_object segment;
@@ -136,7 +136,7 @@ static bool run_audit(struct tier_job *job)
     a->verdict = claim_prove(s, &a->claim, &job->error);
     struct bucket_error e;
     if (a->vets && a->verdict > CLAIM_HOLDS &&
-        !claim_find_later_history(s, &a->claim, a->verdict, &a->is_outdated, &e))
+        !claim_find_later_checkpoint(s, &a->claim, a->verdict, &a->is_outdated, &e))
         a->is_outdated = true; /* The bucket is unreadable, so assume the worst for now. */
     return a->verdict == CLAIM_HOLDS && claim_find_dispute(s, &a->claim, &a->is_disputed, &job->error) &&
            (a->claim.tip.version == 0 ||
@@ -158,7 +158,6 @@ static void apply_full_audit_result(struct tier *t, const struct audit *a)
     l->is_disputed = a->is_disputed;
 }
 
-/* Resumes the publishes that have waited for the first check of the bucket's history. */
 static void end_wait_for_first_bucket_check(struct tier *t)
 {
     if (!t->leading.has_verdict)

@@ -301,9 +301,8 @@ static bool has_unencrypted_segment(const struct manifest *m)
     return i < m->count;
 }
 
-/* Creates the file TIER_WITNESS, which says that a manifest exists, if one was loaded. Returns STORE_CORRUPT
- * if the manifest is gone, and that file or the mark in meta.inf is left. A replica goes on, because it gets
- * its manifest back from its Raft snapshot and log. */
+/* Returns STORE_CORRUPT if the manifest is gone although the file TIER_WITNESS or meta.inf says that it
+ * existed. A replica goes on, because Raft restores its manifest. Creates TIER_WITNESS if one was loaded. */
 static enum store_rc check_manifest_is_not_lost(const struct tier *t)
 {
     struct disk *disk = t->service->env->disk;
@@ -317,7 +316,7 @@ static enum store_rc check_manifest_is_not_lost(const struct tier *t)
         return STORE_OK;
     bool had_manifest = tier_file_find(disk, dir, TIER_WITNESS) == STORE_OK;
     rc = had_manifest || local_state(t).first <= 1 ? STORE_OK
-                                                   : store_meta_has_tier_mark(t->local, &had_manifest);
+                                                   : store_meta_has_tier_flag(t->local, &had_manifest);
     if (!had_manifest)
         return rc;
     tier_log(t, 3,
@@ -328,13 +327,13 @@ static enum store_rc check_manifest_is_not_lost(const struct tier *t)
     return STORE_CORRUPT;
 }
 
-/* Marks in an R1 stream's meta.inf that a durable tier.db exists, so that its loss is noticed. */
-static void add_tier_mark_to_meta_inf(struct tier *t)
+/* Records in an R1 stream's meta.inf that a durable tier.db exists, so that its loss is noticed. */
+static void set_tier_flag_in_meta_inf(struct tier *t)
 {
     if (t->saving.has_marked || t->view.replicated || t->view.busy || t->saving.saved_version == 0)
         return;
     t->saving.has_marked = true;
-    enum store_rc rc = store_add_tier_mark_to_meta(t->local);
+    enum store_rc rc = store_set_tier_flag_in_meta(t->local);
     if (rc != STORE_OK)
         tier_log(t, 2, "cannot mark \"%s/meta.inf\" before its next start or update: %s", t->options.host.dir,
                  store_rc_text(rc));
@@ -507,7 +506,7 @@ int64_t tier_turn(struct tier *t, const struct tier_view *view)
     tier_members_turn(t);
     tier_fetch_turn(t);
     tier_save_turn(t);
-    add_tier_mark_to_meta_inf(t);
+    set_tier_flag_in_meta_inf(t);
     if (t->queued != NULL)
         submit_queued(t);
     return t->due;
@@ -551,7 +550,7 @@ void tier_hold_reads(struct tier *t, bool hold)
     t->held = hold;
     if (!released)
         return;
-    tier_compare_local_store(t);
+    tier_find_messages_disk_lacks(t);
     t->options.hooks.ready(t->options.hooks.ctx);
 }
 
@@ -569,7 +568,7 @@ static bool is_checkpointed(const struct tier *t)
                                !tier_has_unnoted_last(t)));
 }
 
-static bool has_stale_remote_segment(const struct tier *t)
+static bool has_segment_awaiting_recount(const struct tier *t)
 {
     const struct tier_segment *s = NULL;
     for (size_t i = 0; t->manifest.stale_count > 0 && (s = remote_at(t, i)) != NULL && !s->stale;)
@@ -577,7 +576,6 @@ static bool has_stale_remote_segment(const struct tier *t)
     return s != NULL;
 }
 
-/* Returns whether tier_folded_subjects extrapolates from a sample. */
 static bool is_subject_count_extrapolated(const struct manifest *m)
 {
     return m->folding.shift > 0 && m->folding.segments > 0 && m->remote_msgs > 0;
@@ -586,7 +584,7 @@ static bool is_subject_count_extrapolated(const struct manifest *m)
 bool tier_is_recounting_messages(struct tier *t)
 {
     enum { STALE_AWAITED = 16 }; /* Loading more indexes would exceed a request's timeout. */
-    return t->manifest.stale_count <= STALE_AWAITED && has_stale_remote_segment(t) &&
+    return t->manifest.stale_count <= STALE_AWAITED && has_segment_awaiting_recount(t) &&
            !t->saving.rolled_back && t->troubles[TIER_READING].backoff.failures == 0 &&
            !tier_store_is_unavailable(tier_store(t));
 }
@@ -595,30 +593,30 @@ void tier_status(struct tier *t, struct tier_status *out)
 {
     const struct manifest *m = &t->manifest;
     bool waits = t->leading.waiting_seq > m->uploaded;
-    *out =
-        (struct tier_status){.state = tier_is_recovering(t)                ? "recovering"
-                                      : t->settings.on && !t->recall_waits ? "on"
-                                      : m->count > 0                       ? "recalling"
-                                                                           : "off",
-                             .prefix = m->prefix,
-                             .borrowed = m->borrowed > 0 && m->standing == TIER_WRITER,
-                             .read_only = !tier_is_writer(t) || t->leading.refused,
-                             .is_estimate = has_stale_remote_segment(t) || is_subject_count_extrapolated(m),
-                             .version = m->version,
-                             .recoveries = m->recoveries,
-                             .segments = m->count,
-                             .manifest_bytes = manifest_size(m),
-                             .garbage = m->garbage_count,
-                             .local_bytes = local_state(t).bytes,
-                             .remote_bytes = m->remote_bytes,
-                             .remote_msgs = m->remote_msgs,
-                             .uploaded = m->uploaded,
-                             .checkpointed = is_checkpointed(t),
-                             .pending_bytes = t->settings.on ? tier_pending_bytes(t) : 0,
-                             .lag = waits ? env_mono_ns(t->service->env) - t->leading.waiting_since : 0,
-                             .cache_hits = t->cache_hits,
-                             .cache_misses = t->cache_misses,
-                             .errors = t->errors};
+    *out = (struct tier_status){.state = tier_is_recovering(t)                ? "recovering"
+                                         : t->settings.on && !t->recall_waits ? "on"
+                                         : m->count > 0                       ? "recalling"
+                                                                              : "off",
+                                .prefix = m->prefix,
+                                .borrowed = m->borrowed > 0 && m->standing == TIER_WRITER,
+                                .read_only = !tier_is_writer(t) || t->leading.refused,
+                                .is_estimate =
+                                    has_segment_awaiting_recount(t) || is_subject_count_extrapolated(m),
+                                .version = m->version,
+                                .recoveries = m->recoveries,
+                                .segments = m->count,
+                                .manifest_bytes = manifest_size(m),
+                                .garbage = m->garbage_count,
+                                .local_bytes = local_state(t).bytes,
+                                .remote_bytes = m->remote_bytes,
+                                .remote_msgs = m->remote_msgs,
+                                .uploaded = m->uploaded,
+                                .checkpointed = is_checkpointed(t),
+                                .pending_bytes = t->settings.on ? tier_pending_bytes(t) : 0,
+                                .lag = waits ? env_mono_ns(t->service->env) - t->leading.waiting_since : 0,
+                                .cache_hits = t->cache_hits,
+                                .cache_misses = t->cache_misses,
+                                .errors = t->errors};
     for (size_t i = 0; i < m->count; i++)
         out->object_bytes +=
             (uint64_t)m->segments[i]->layout.index_at + m->segments[i]->layout.index_len + SEGMENT_TRAILER;

@@ -79,7 +79,7 @@ struct tier_saving {
     /* The sizes of tier.db and of its first frame. 0 means that the file must be written whole. */
     size_t size, base_size;
     bool rolled_back;
-    bool has_marked;      /* mark_meta has run since the stream was opened or updated. */
+    bool has_marked;      /* set_tier_flag_in_meta_inf has run since the stream was opened or updated. */
     pthread_mutex_t lock; /* Protects the writes to the file, and the members below. */
     uint64_t generation;  /* A batch of an earlier generation writes nothing. */
     bool has_directory;   /* the name of the stream's directory is durable */
@@ -133,10 +133,10 @@ struct tier_leading {
     /* The fields below belong to the audits of the stream's right to write to the bucket (standing.c). */
     /* The last audit has proven, or refused, this stream's claim to write to the bucket. */
     bool proven, refused;
-    /* The tier has a later history than this store's, so the stream takes no messages. */
+    /* The bucket has a later checkpoint than this store knows, so the stream takes no messages. */
     bool is_outdated;
-    bool has_verdict;     /* The first audit of the bucket has ended, or has taken too long. */
-    int64_t verdict_by;   /* The deadline of the first audit, or 0 before it has begun. */
+    bool has_verdict;     /* The first check of the bucket has ended, or has taken too long. */
+    int64_t verdict_by;   /* The deadline of the first check of the bucket, or 0 before it has begun. */
     int64_t proven_since; /* The time of the first successful audit, or 0. */
     /* `disputes`: a clone of this stream has written a newer checkpoint. `is_disputed`: a clone has reported
      * that this stream has overtaken it. */
@@ -156,8 +156,8 @@ struct tier_leading {
 
 struct tier_members {
     struct byte_buf ids;
-    /* `checking`: a job is checking the replicas' markers in the bucket. `share_bucket`: all replicas use the
-     * same bucket. */
+    /* `checking`: a job is reading the replicas' markers. `share_bucket`: all replicas use the same bucket.
+     */
     bool checking, share_bucket;
 };
 
@@ -195,14 +195,14 @@ struct tier {
     /* The time by which a running original of a cloned stream would have objected to this process (claim.h).
      * It is 0 until this process has linked a checkpoint. */
     int64_t unopposed_at;
-    bool is_vetted; /* This process has verified that the bucket has no later history than the store. */
-    /* The stream's running time (garbage.c) was `clock` at the monotonic time `clock_at`. */
+    bool is_vetted; /* This process has verified that the bucket has no later checkpoint than the store. */
+    /* The grace period clock (garbage.c) showed `clock` at the monotonic time `clock_at`. */
     int64_t clock, clock_at;
     uint64_t loaded_version; /* The version of the manifest in tier.db when the tier was opened. */
     uint64_t uncompared;     /* the disk may lack messages of the segments up to this sequence */
     /* The last sequence of the newest segment of which the disk lacks messages, or 0. */
     uint64_t incomplete;
-    uint64_t lost_bytes; /* The bytes of the local store's damage that has been compared with the segments. */
+    uint64_t lost_bytes; /* The amount of local damage that was already compared with the segments. */
     struct store_range covered_loss; /* The local store's loss, if the segments have those messages. */
     /* True while this leader uploads its messages through `flush_through` for tier_flush. */
     bool flushes;
@@ -342,7 +342,7 @@ void tier_unload_all(struct tier *);
 void tier_fetch_turn(struct tier *);
 
 /* Returns the entry after the last one whose bytes follow those that tier_want_message has just returned. */
-const struct index_entry *tier_live_range_end(const struct tier_segment *, const struct index_entry *);
+const struct index_entry *tier_end_of_loaded_entries(const struct tier_segment *, const struct index_entry *);
 /* Gets the pages of a segment's summary that can match. *whole says whether they are all. The caller releases
  * them after it has read them. */
 enum store_rc tier_want_pages(struct tier *, struct tier_segment *, struct store_filter,
@@ -396,7 +396,6 @@ void census_sweep(struct tier *, bool all);
 bool tier_is_writer(const struct tier *);
 /* Returns why the stream is read-only although the operator wants it writable, or NULL. */
 const char *tier_standing_problem(const struct tier *);
-/* Stops holding back publishes if the leader's first check of the bucket has taken too long. */
 void tier_time_out_first_bucket_check(struct tier *);
 /* Returns whether the leader may upload, evict and delete in this turn. */
 bool tier_standing_step(struct tier *);
@@ -428,21 +427,18 @@ bool tier_can_repair(struct tier *, const struct tier_segment *);
 
 /* Looks for messages that the disk lacks, in a manifest that was just read or installed. */
 enum store_rc tier_compare_disk(struct tier *);
-/* Compares the local store with the segments after a replica's catch-up. */
-void tier_compare_local_store(struct tier *);
+void tier_find_messages_disk_lacks(struct tier *);
 /* Completes tier_compare_disk for the segments that were stale at the time, once their counts are exact. */
 void tier_compare_turn(struct tier *);
 /* Returns the position after the newest incomplete segment. */
 size_t tier_end_of_incomplete(const struct tier *);
-/* Compares damage that the local store has found since the last call with the segments. */
 void tier_compare_new_damage_to_segments(struct tier *);
 bool tier_disk_may_lack_segment_messages(struct tier *, const struct tier_segment *);
 /* Returns whether a count or a search from this sequence on has to wait for an eviction. */
 bool tier_awaits_eviction(struct tier *, uint64_t from);
-/* Returns whether a read of the local store has passed a message in this range that only a segment may have.
- * Sets tier.stalled. */
+/* Returns whether a local read has skipped a message of this range that only the bucket may have. Sets
+ * tier.stalled. */
 bool tier_has_local_read_missed_message(struct tier *, struct store_range);
-/* Returns a segment for which tier_must_wait_for_lost_object holds, or NULL. */
 const struct tier_segment *tier_find_awaited_lost_segment(struct tier *);
 /* Returns the text that explains why the stream waits for this segment. It is valid until the next call. */
 const char *tier_describe_lost_segment_wait(struct tier *, const struct tier_segment *);
@@ -458,9 +454,8 @@ void tier_members_turn(struct tier *);
 
 /* ---- read.c ---- */
 
-/* Every read starts with this call, and returns STORE_AGAIN if it returns false. `from` is the lowest
- * sequence on which its result depends, or UINT64_MAX if the read ends with
- * tier_has_local_read_missed_message. */
+/* Every read starts with this call, and returns STORE_AGAIN after false. `from` is the lowest sequence that
+ * the read depends on, or UINT64_MAX if the read ends with tier_has_local_read_missed_message. */
 bool tier_may_read(struct tier *, uint64_t from);
 /* Returns STORE_ALL for any filter that matches everything. */
 struct store_filter tier_plain_filter(struct store_filter);
@@ -562,10 +557,8 @@ static inline int64_t tier_grace_period_clock(const struct tier *t)
 {
     return wrap_add(t->clock, t->view.now - t->clock_at);
 }
-/* Resumes the clock for grace periods from the last time that the manifest has recorded. */
 void tier_resume_grace_period_clock(struct tier *);
-/* Returns whether a checkpoint has to record the running time, because a restart would lose too much of it.
- */
+/* Returns whether a checkpoint must record the grace period clock, or a restart would set it back too far. */
 bool tier_grace_clock_needs_checkpoint(struct tier *);
 
 /* Advances a recovery: loads the checkpoint of the stream's origin, and proposes its manifest. */

@@ -5,8 +5,8 @@
  * The object is written only after TIER_BEGIN has named it durably, so no crash leaves an object that no
  * record knows. A put that fails is repeated with the same key and bytes, unless it holds up other work.
  *
- * A backlog goes in a *wave* of segments, which one TIER_BEGIN names. They are gathered and recorded in
- * order, and put in parallel. */
+ * Many waiting messages go in a *wave* of segments, which one TIER_BEGIN names. They are gathered and
+ * recorded in order, and put in parallel. */
 #include "base/crc32c.h"
 #include "base/must.h"
 #include "store/format/crypt.h"
@@ -15,7 +15,7 @@
 #define REWRITE_RETRY_NS \
     (30 * NS_PER_SECOND) /* The pause after a rewrite that could not read its segments. */
 #define UPLOAD_RETRY_NS (100 * TIER_MS)
-/* On a slow line a checkpoint must not wait for a whole wave. */
+/* This limit keeps a checkpoint from waiting long for a wave on a slow network. */
 #define WAVE_DURATION_MAX (30 * NS_PER_SECOND)
 
 enum {
@@ -33,7 +33,6 @@ enum upload_stage { GATHERING, ENCODING, ANNOUNCING, PUTTING, RECORDING };
 
 struct upload {
     struct tier_job job;
-    /* The next upload of the same wave, or NULL. */
     struct upload *after;
     unsigned more; /* The number of segments that may follow this upload in its wave. */
     enum upload_stage stage;
@@ -73,7 +72,6 @@ static void upload_free(struct tier *t, struct upload *u)
     free(u);
 }
 
-/* Abandons the upload `u`, which may be NULL, and all later uploads of its wave. */
 static void abandon_from(struct tier *t, struct upload *u)
 {
     struct upload **link = &t->leading.upload, *before = NULL;

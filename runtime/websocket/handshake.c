@@ -265,7 +265,7 @@ static void restrict_login_of_cross_site_page(const struct seen *h, bool tls,
 {
     const slice text = h->origin.len > 0 ? h->origin : h->ws_origin;
     struct websocket_origin from, own;
-    /* With a list, check_origin has refused every origin but the listed ones and the listener's own. */
+    /* With allowed_origins, check_origin has already refused all others but the listener's own. */
     if (s->origin_count > 0 || websocket_origin_is_local(text))
         return;
     const bool is_read = websocket_origin_read(text, &from) == NULL;
@@ -278,8 +278,8 @@ static void restrict_login_of_cross_site_page(const struct seen *h, bool tls,
         out->has_foreign_cookies |= out->cookies[i].len > 0;
         out->cookies[i] = SLICE_EMPTY;
     }
-    /* Without TLS the host proves nothing, because a site can point its name at loopback. A page cannot add
-     * X-Forwarded-For, so that header shows a proxy which publishes the port on purpose. */
+    /* Without TLS the Host header proves nothing, because a site can point its name at loopback. A page
+     * cannot add X-Forwarded-For, so that header shows a proxy which publishes the port on purpose. */
     if ((s->verifies && !same_host) || (s->on_loopback && !h->has_forwarded && !(same_host && tls)))
         out->needs_secret = "it comes from a page of another site; list that in websocket.allowed_origins";
 }
@@ -403,8 +403,7 @@ void websocket_validate(slice head, bool tls, const struct websocket_settings *s
     *out = (struct websocket_request){.status = 0};
     if (!read_head(head, s, &h))
         return;
-    /* No keep-alive if POSTs are taken: a proxy would reuse the connection, which handshake_timeout closes.
-     */
+    /* A listener that takes POSTs has no keep-alive: a proxy would reuse a connection that then times out. */
     out->keep_alive = h.keep_alive && !h.has_body && !s->takes_posts;
     if (asks_for_file(&h, s)) {
         out->file = websocket_site_find(s->site, without_query(h.target));

@@ -8,7 +8,6 @@
 #include "websocket/site.h"
 #include "websocket/websocket.h"
 
-/* The most bytes of a request's head. */
 #define WEBSOCKET_HEAD_MAX 65536
 
 enum websocket_path {
@@ -60,7 +59,7 @@ struct websocket_settings {
 
 /* The result of validating a request. Its slices point into the head. */
 struct websocket_request {
-    int status; /* 101: upgrade, or WEBSOCKET_POST; 200: `file`; 0: not HTTP; otherwise an error */
+    int status; /* 101: an upgrade or a POST; 200: serve `file`; 0: not HTTP; otherwise an error */
     /* The reason of an error, for the log. An error with an empty reason is not logged. */
     char reason[WEBSOCKET_REASON_MAX];
     bool keep_alive; /* another request may follow an error or a file */
@@ -70,8 +69,8 @@ struct websocket_request {
     const char *protocol; /* the sub-protocol to confirm; NULL: none */
     bool full_window;     /* confirm server_max_window_bits=15 */
     slice key;
-    slice unread; /* for WEBSOCKET_POST: the head and all that has come after it */
-    bool is_late; /* for WEBSOCKET_POST: the head is incomplete, and its time is over */
+    slice unread; /* For WEBSOCKET_POST: the request's head and all bytes after it. */
+    bool is_late; /* For WEBSOCKET_POST: the request's head has timed out. */
     struct websocket_params params;
     slice forwarded; /* X-Forwarded-For if it is an IP address, otherwise empty */
     slice cookies[WEBSOCKET_COOKIES];
@@ -113,8 +112,7 @@ const char *websocket_origin_read(slice text, struct websocket_origin *out);
 /* Like websocket_origin_read, for a Host header: "host", "host:port" or "[v6]:port". `tls` selects the
  * scheme and the default port. */
 const char *websocket_origin_of_host(slice host, bool tls, struct websocket_origin *out);
-/* Returns whether the host, without brackets and port, is a loopback address, "localhost", or a name below
- * that. */
+/* `host` has no brackets or port. "localhost" and the names below it count as loopback too. */
 bool websocket_is_loopback(slice host);
 /* Returns whether the value of an Origin header names no page of another machine: it is empty, has a loopback
  * host, or has the scheme of an application or extension. */

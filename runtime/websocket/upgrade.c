@@ -128,8 +128,7 @@ static void pass_request_to_open_callback(struct websocket_upgrade *d, const str
         end(d, 0);
 }
 
-/* Returns whether the input begins a POST. Even a malformed POST goes to the HTTP publisher, so that a
- * connection's first request gets the same errors as its later ones. */
+/* Even a malformed POST counts, so that a connection's first request gets the same errors as later ones. */
 static bool is_start_of_post_request(const struct websocket_upgrade *d, slice in)
 {
     const size_t blank = slice_starts(in, SLICE_LIT("\r\n")) ? 2 : slice_starts(in, SLICE_LIT("\n"));
@@ -139,10 +138,10 @@ static bool is_start_of_post_request(const struct websocket_upgrade *d, slice in
 
 void websocket_upgrade_format_peer_address(const struct websocket_upgrade *d, char text[INET6_ADDRSTRLEN])
 {
-    net_peer_text(d->conn.pipe, text);
+    net_format_peer_address(d->conn.pipe, text);
 }
 
-/* A page in a local browser also reaches a listener on all addresses through loopback. */
+/* A peer on loopback may be a page in a local browser, even if the listener is on all addresses. */
 static void validate(const struct websocket_upgrade *d, slice head, struct websocket_settings settings,
                      struct websocket_request *r)
 {
@@ -294,7 +293,7 @@ static struct websocket_upgrade *new_upgrade(const struct websocket_upgrade_host
     return d;
 }
 
-static void set_deadline(struct websocket_upgrade *d)
+static void arm_handshake_timeout(struct websocket_upgrade *d)
 {
     const int64_t configured = d->host->config(d->host->ctx)->timeout;
     const int64_t timeout = d->drains ? DRAIN_NS : configured > 0 ? configured : WEBSOCKET_UPGRADE_TIMEOUT_NS;
@@ -311,7 +310,7 @@ void websocket_accept(const struct websocket_upgrade_host *h, struct net_loop *l
         free(d);
         return;
     }
-    set_deadline(d);
+    arm_handshake_timeout(d);
     if (tls != NULL)
         net_conn_tls(&d->conn, tls, SLICE_EMPTY);
     else
@@ -336,7 +335,7 @@ void websocket_take_back_socket(const struct websocket_upgrade_host *h, struct n
         free(d);
         return;
     }
-    set_deadline(d);
+    arm_handshake_timeout(d);
     net_conn_start(&d->conn);
 }
 

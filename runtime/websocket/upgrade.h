@@ -19,7 +19,7 @@
 
 struct websocket_upgrade;
 
-/* The other servers that may have a stream for a POST. */
+/* The kind of other servers that may have the stream for a POST's subject. */
 enum websocket_peers { WEBSOCKET_NO_PEERS, WEBSOCKET_CLUSTER_PEERS, WEBSOCKET_LEAF_PEERS };
 
 struct websocket_upgrade_config {
@@ -49,7 +49,7 @@ struct websocket_upgrade_host {
  * pipe. */
 void websocket_accept(const struct websocket_upgrade_host *h, struct net_loop *l, struct env_pipe *pipe);
 
-/* [from `open`] Formats the address of the peer. */
+/* Call this only from the `open` callback. */
 void websocket_upgrade_format_peer_address(const struct websocket_upgrade *d, char text[INET6_ADDRSTRLEN]);
 
 /* [from `open`] Sends the 101 response, moves the connection into the uninitialized `to` (see

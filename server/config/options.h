@@ -89,7 +89,7 @@ struct opt_tls {
     size_t cert_count;
     slice ca_file;
     bool verify;          /* demand and verify a client certificate (verify_and_map implies it) */
-    bool verify_optional; /* Verify a client certificate if there is one. */
+    bool verify_optional; /* A client certificate is optional, but verified if it is sent. */
     bool verify_and_map;  /* the certificate names the user */
     bool known_urls;  /* of a cluster or gateway: the certificate must bear the host of a configured URL */
     bool insecure;    /* do not verify the remote of a solicited connection */
@@ -321,7 +321,6 @@ struct opt_gateway {
 /* ---- the whole --------------------------------------------------------------------------------------------
  */
 
-/* A place in the file where midge is stricter than the Go server or an earlier release. */
 struct opt_notice {
     slice text;
     struct opt_notice *next;
@@ -336,7 +335,6 @@ enum opt_port_kind {
     OPT_PORT_GATEWAY,
     OPT_PORT_MONITORING,
 };
-/* Returns the name of a port in messages, such as "leaf node". */
 const char *options_port_name(enum opt_port_kind);
 
 struct options {
@@ -372,7 +370,7 @@ struct options {
     int https_port;                 /* the same */
     slice http_base_path;           /* as configured */
     slice http_user, http_password; /* both or neither; the password may be a bcrypt hash */
-    struct opt_list http_origins;   /* the sites whose pages may read a port on loopback */
+    struct opt_list http_origins;   /* The origins whose web pages may read a port on loopback. */
     bool http_local_only;           /* /clusterz does not query other servers */
     int64_t max_closed_clients;     /* 10000; that monitoring remembers */
     int prof_port;                  /* 0: off; -1: any free port */
@@ -406,7 +404,7 @@ struct options {
     struct rate_limit rate_limit; /* the default of users */
     bool allow_non_tls;
     bool proxy_protocol;
-    struct opt_list proxy_senders; /* proxy_protocol_from; none: private networks */
+    struct opt_list proxy_senders; /* proxy_protocol_from; if empty, the private networks */
     int64_t lame_duck_duration_ns; /* 2 minutes */
     int64_t lame_duck_grace_ns;    /* lame_duck_grace_period, 10 s */
 
@@ -441,8 +439,9 @@ struct options {
     struct opt_operator operator;         /* or users bring tokens */
     const struct callout_config *callout; /* auth_callout; NULL: none */
     const struct oidc_config *oidc;       /* account/oidc/config.h; NULL: none */
-    const struct permissions_config *default_permissions; /* for the account $G; NULL: none */
-    slice safe_defaults;                                  /* a release; empty: none */
+    const struct permissions_config
+        *default_permissions; /* The release whose stricter defaults apply, or empty. */
+    slice safe_defaults;      /* a release; empty: none */
     struct hardening hardening;
     struct opt_list
         dead_letter_subjects; /* pairs of an account and a pattern, which may be empty; none: all */
@@ -494,10 +493,9 @@ const char *options_safe_default(const struct options *o, size_t i, bool *on);
 /* Returns the latest value of `safe_defaults`, or NULL if the options have it. */
 const char *options_newer_safe_defaults(const struct options *o);
 
-/* Returns the address of `prof_port`, as a text with a NUL after it. */
 slice options_prof_host(const struct options *o);
-/* Returns whether the TLS block `own`, which may be NULL, demands a certificate or a pinned key, and the
- * WebSocket port does not. */
+/* Returns whether the TLS block `own` (or NULL) demands a certificate or pinned key, while WebSocket does
+ * not. */
 bool options_websocket_skips_certificate(const struct options *o, const struct opt_tls *own);
 /* Returns whether the WebSocket port admits a peer whose certificate this block, which may be NULL, refuses.
  */

@@ -103,7 +103,7 @@ const char *opt_check_algorithms(const struct options *o)
     return c.error;
 }
 
-/* Returns whether a CONNECT may carry a JWT, a callout's token or a post-quantum signature. */
+/* A CONNECT is long if it may carry a JWT, a callout's token or a post-quantum signature. */
 static bool needs_long_connect_line(const struct options *o)
 {
     bool yes = opt_operator_mode(&o->operator) || o->callout != NULL ||

@@ -5,7 +5,7 @@
 
 #include "server/config/options.h"
 
-/* The opt_setter of the key. `into` is the struct options. */
+/* The opt_setter of `allowed_algorithms`. `into` is the struct options. */
 bool opt_read_algorithms(struct opt_reader *r, void *into, const struct cfg_entry *e);
 /* Returns an error if a configured key's algorithm is unsupported or not allowed, or NULL. */
 const char *opt_check_algorithms(const struct options *o);

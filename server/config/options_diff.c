@@ -671,7 +671,7 @@ static void compare_gateway(struct compare *c)
 
 /* ---- listeners of their own ---- */
 
-/* The certificates and the headers that a POST passes on may change, nothing else. */
+/* A reload may change only the certificates and the lists of headers that a POST passes on. */
 static void compare_websocket(struct compare *c)
 {
     slice a = opt_websocket_text(c->a, c->bound.websocket, c->arena),

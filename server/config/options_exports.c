@@ -260,7 +260,7 @@ static bool is_item(struct opt_reader *r, const struct cfg_value *v, const char 
     return v->type == CFG_MAP;
 }
 
-/* Reports the error of resolving an account hash, if there is one, and returns whether there is none. */
+/* Reports `error` unless it is NULL, and returns whether it is NULL. */
 static bool account_hash_is_resolved(struct opt_reader *r, const struct cfg_value *v, const char *what,
                                      const char *error)
 {

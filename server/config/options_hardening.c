@@ -19,13 +19,13 @@ static bool read_hardening_switch(struct opt_reader *r, const struct cfg_entry *
     return true;
 }
 
-static bool set_check_targets(struct opt_reader *r, void *into, const struct cfg_entry *e)
+static bool set_check_targets_option(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     struct hardening *h = into;
     return read_hardening_switch(r, e, &h->check_targets, &h->ignore_targets);
 }
 
-static bool set_check_reads(struct opt_reader *r, void *into, const struct cfg_entry *e)
+static bool set_check_reads_option(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     struct hardening *h = into;
     return read_hardening_switch(r, e, &h->check_reads, &h->ignore_reads);
@@ -36,14 +36,14 @@ static bool set_check_reads(struct opt_reader *r, void *into, const struct cfg_e
     OPT_KEY(#name, OPT_FIELD(OPT_BOOL, name), OPT_NONE, OPT_RESTART("hardening." #name), doc)
 static const struct opt_key keys[] = {
     OPT_KEY(
-        "check_targets", OPT_FIELD_SET(OPT_BOOL, check_targets, set_check_targets),
+        "check_targets", OPT_FIELD_SET(OPT_BOOL, check_targets, set_check_targets_option),
         OPT_UNSET("the default rules"), OPT_LIVE,
         "How permissions apply to reply, deliver, republish and schedule subjects. With `true` they need the "
         "publish permission, also for administrators. With `false` the server only "
         "[reports](security.md#rehearse-a-move) what it would refuse."),
     OPT_KEY(
-        "check_reads", OPT_FIELD_SET(OPT_BOOL, check_reads, set_check_reads), OPT_UNSET("the default rules"),
-        OPT_LIVE,
+        "check_reads", OPT_FIELD_SET(OPT_BOOL, check_reads, set_check_reads_option),
+        OPT_UNSET("the default rules"), OPT_LIVE,
         "How permissions apply to the subjects and origins of a stream. With `true` its subjects need the "
         "subscribe permission, also for administrators. With `false` the server only "
         "[reports](security.md#rehearse-a-move) what it would refuse."),

@@ -126,7 +126,7 @@ static bool set_cipher(struct opt_reader *r, void *into, const struct cfg_entry 
     return true;
 }
 
-static bool set_stale_reads(struct opt_reader *r, void *into, const struct cfg_entry *e)
+static bool set_stale_reads_option(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     js_of(into)->has_stale_reads = true;
     return opt_bool(r, e->value, &js_of(into)->stale_reads);
@@ -373,8 +373,8 @@ static const struct opt_key keys[] = {
     OPT_KEY("info_queue_limit", OPT_FIELD_SET(OPT_INTEGER, info_queue, set_info_queue),
             OPT_UNSET("`request_queue_limit`"), OPT_RESTART("JetStreamInfoQueueLimit"),
             "Info and list requests that may wait."),
-    OPT_KEY("stale_reads", OPT_FIELD_SET(OPT_BOOL, stale_reads, set_stale_reads), OPT_UNSET("only infos"),
-            OPT_REACH(OPT_LIVE, OPT_UNRELATED),
+    OPT_KEY("stale_reads", OPT_FIELD_SET(OPT_BOOL, stale_reads, set_stale_reads_option),
+            OPT_UNSET("only infos"), OPT_REACH(OPT_LIVE, OPT_UNRELATED),
             "midge only. Whether a replica that cannot reach a quorum answers direct gets and info requests, "
             "with the header `Midge-Stale: true`, instead of refusing them."),
     OPT_KEY("replica_ack", OPT_SET("string", set_replica_ack), OPT_UNSET("`synced`"),

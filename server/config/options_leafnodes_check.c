@@ -61,7 +61,7 @@ static const char *check_subjects(const struct options *o, const struct leaf_rem
     const struct hashed_accounts any = {.own = SLICE_LIT("A"), .remote = SLICE_LIT("B")};
     for (size_t i = 0; i < subjects->count; i++) {
         slice subject = subjects->items[i];
-        /* A {{...}} function that stayed a literal token would deny nothing, so it is an error. */
+        /* An unresolved {{...}} function would be a literal token and deny nothing, so it is an error. */
         if (account_hashes_resolve(&subject, &any, o->arena) != NULL ||
             account_hashes_subject_has_placeholder(subject) || !is_subject(subject))
             return text_or_out_of_memory(

@@ -1,5 +1,5 @@
-/* Compares what the listeners ask of a peer. All listeners lead to the same subjects, so one that asks for
- * nothing undoes the credentials of the others. */
+/* Compares the credentials that the listeners require. All listeners lead to the same subjects, so one that
+ * requires none defeats the credentials of the others. */
 #include "fabric/leaf/leaf_nodes.h"
 #include "server/config/options_read_private.h"
 
@@ -122,7 +122,6 @@ static slice server_user_with_blank_password(const struct options *o)
                : SLICE_EMPTY;
 }
 
-/* Returns a user of the listener whose password is written and empty, or an empty slice. */
 static slice user_with_blank_password(const struct options *o, enum kind kind)
 {
     const struct opt_listener *own = kind == MQTT ? &o->mqtt.l : &o->websocket.l;
@@ -260,7 +259,7 @@ void opt_find_ports_refusing_public_peers(struct opt_reader *r)
     if ((o->http_port != 0 || o->https_port != 0) && o->http_password.len == 0)
         open |= 1u << OPT_PORT_MONITORING;
     o->private_ports = open & o->unwritten_hosts;
-    /* The password of the websocket block is only asked of NATS clients. */
+    /* The password of the websocket block applies only to NATS clients. */
     if (all[WEBSOCKET].exists && (o->unwritten_hosts >> WEBSOCKET & 1u) && !verifies(o->websocket.l.tls))
         o->private_over_websocket = open & (1u << MQTT | 1u << LEAF);
     if (o->private_ports != 0)

@@ -35,7 +35,7 @@ static bool read_mode(struct opt_reader *r, const struct cfg_value *v, enum opt_
     return true;
 }
 
-static bool read_skew(struct opt_reader *r, const struct cfg_value *v, struct options *o)
+static bool read_allowed_clock_skew(struct opt_reader *r, const struct cfg_value *v, struct options *o)
 {
     int64_t ns = -1;
     if (v->type == CFG_INTEGER && v->integer >= 0 && v->integer <= 300)
@@ -87,7 +87,7 @@ bool opt_read_ocsp(struct opt_reader *r, void *into, const struct cfg_entry *e)
         if (key == STAPLE_MODE) {
             ok = read_mode(r, k->value->type == CFG_STRING ? k->value : &here, &o->ocsp);
         } else if (key == STAPLE_SKEW) {
-            ok = read_skew(r, k->value, o);
+            ok = read_allowed_clock_skew(r, k->value, o);
         } else if (key == STAPLE_URL) {
             ok = opt_string(r, &here, &o->ocsp_url);
         } else if (key == STAPLE_URLS) { /* The Go server accepts no value for `urls`, not even a list. */

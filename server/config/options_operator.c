@@ -373,7 +373,7 @@ const char *opt_operators_unreloadable_change(const struct opt_operator *from, c
             continue;
         if (!slice_eq(was->operator.system_account, t->operator.system_account))
             return "an operator's system_account cannot change";
-        /* Without this rule a signing key could make itself permanent. */
+        /* The operator must have signed its own JWT, or a signing key could make itself permanent. */
         if (!slice_eq(t->issuer, t->subject))
             return "a changed operator JWT must be signed by the operator's identity key";
     }

@@ -272,7 +272,7 @@ const struct opt_block opt_permission_block = {OPT_KEYS("Permissions", permissio
                                                .unknown_before = "Unknown field ",
                                                .unknown_after = " parsing permissions"};
 
-/* Makes an allow list allow nothing if the file has it, and it is still empty after the grants. */
+/* Denies everything if the file has an allow list that is still empty after the grants are added. */
 static void deny_all_if_empty(struct opt_reader *r, const struct cfg_value *at, const char *name,
                               struct permission_rules *rules)
 {

@@ -34,13 +34,12 @@ __attribute__((format(printf, 3, 4))) void opt_error(struct opt_reader *r, const
                                                      const char *fmt, ...);
 __attribute__((format(printf, 3, 4))) void opt_warning(struct opt_reader *r, const struct cfg_value *at,
                                                        const char *fmt, ...);
-/* Notes for -t that midge is stricter here than the Go server or an earlier release. The text says what is
- * refused, and what would allow it. Without `at`, it names the key or the user. */
+/* Adds a notice for -t. The text says what is refused, and what would allow it. If `at` is NULL, the text
+ * must name the key or the user. */
 __attribute__((format(printf, 3, 4))) void opt_notice(struct opt_reader *r, const struct cfg_value *at,
                                                       const char *fmt, ...);
 /* Adds the notices that depend on several keys, after the defaults are set (options_notices.c). */
 void opt_add_notices(struct opt_reader *r);
-/* Adds the notices about permissions and quotas (options_user_notices.c). */
 void opt_add_user_notices(struct opt_reader *r);
 /* "FILE:LINE:COL: ", for an error inside another one. */
 const char *opt_place(struct opt_reader *r, const struct cfg_value *at);
@@ -181,14 +180,11 @@ const char *opt_check_names(const struct options *o);
 /* Returns the warning about a name that does not work between servers, after it has counted down `skip` for
  * as many others. Returns NULL if there are too few. */
 const char *opt_name_warning(const struct options *o, size_t *skip);
-/* Returns whether a deny entry covers every subject. */
 bool opt_denies_all(const struct permission_rules *rules);
-/* Returns whether the file sets this text, and sets it to an empty one. */
 static inline bool opt_is_set_but_empty(slice text)
 {
     return text.ptr != NULL && text.len == 0;
 }
-/* Returns whether a client without credentials can use the WebSocket port. */
 bool opt_websocket_admits_anonymous(const struct options *o);
 /* Returns the error for an empty credential that would admit other machines, or NULL. */
 const char *opt_check_blank_logins(const struct options *o);

@@ -43,8 +43,7 @@ bool opt_read_safe_defaults(struct opt_reader *r, void *into, const struct cfg_e
     struct options *o = into;
     const struct safe_key *key;
     if (e->value->type != CFG_STRING || key_of(e->value->string, 0) == NULL) {
-        /* The key is no error if it is used as a variable, because the Go server accepts a variable of this
-         * name. */
+        /* A variable of this name is no error, because the Go server accepts it. */
         if (!e->value->used)
             opt_error(r, e->value,
                       "safe_defaults must name a release that this server knows, such as \"%s\", got %s",

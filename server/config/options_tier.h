@@ -9,7 +9,6 @@
 
 enum { TIER_SUBJECT_CACHE = 4 << 20 }; /* the default, and half of the maximum */
 
-/* Returns whether the URL names a directory instead of an S3 bucket. */
 bool opt_tier_is_directory(const struct opt_tier *);
 /* Returns the S3 client's settings, which point into the block. */
 struct s3_config opt_tier_s3_config(struct env *, const struct opt_tier *);

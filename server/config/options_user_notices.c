@@ -1,4 +1,4 @@
-/* The notices of -t about what the server does for a user (docs/security.md), and about quotas. */
+/* The notices of -t about users' permissions (docs/security.md) and about quotas. */
 #include "server/config/options_read_private.h"
 
 #define SEE " (docs/security.md)"

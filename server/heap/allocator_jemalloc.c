@@ -21,7 +21,7 @@
 const char *malloc_conf = SETTINGS;
 
 /* Each of jemalloc's arenas maps ever larger ranges, and never unmaps them. Under a limit on the address
- * space, one arena would thus keep unused space from the others. */
+ * space, one arena would thus starve the others, so that case needs other settings. */
 static void choose_jemalloc_settings(void)
 {
     struct rlimit space, data;

@@ -248,7 +248,7 @@ static void on_survey(struct survey_waiter *waiter, struct survey *s)
         atomic_store(&a->monitor->peer_has_password, true);
     /* The survey has data of other servers, which may no longer be shown, for example after a reload. Request
      * a new one. */
-    if (survey_has_data_port_may_not_show(s, a->monitor)) {
+    if (survey_has_restricted_data(s, a->monitor)) {
         survey_drop(s);
         surveyor_get(a->monitor->surveyor, waiter);
         return;

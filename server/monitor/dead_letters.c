@@ -32,7 +32,7 @@ static void copy_dead_letter_destination(void *ctx, const struct js_dead_letter_
                                                         .streams = v->streams};
 }
 
-static int compare_stream(const struct js_dead_letter_view *v, slice account, slice stream)
+static int compare_account_and_stream(const struct js_dead_letter_view *v, slice account, slice stream)
 {
     const int order = slice_cmp(v->account, account);
     return order != 0 ? order : slice_cmp(v->stream, stream);
@@ -41,14 +41,14 @@ static int compare_stream(const struct js_dead_letter_view *v, slice account, sl
 static int compare_subjects(const void *x, const void *y)
 {
     const struct js_dead_letter_view *a = x, *b = y;
-    const int order = compare_stream(a, b->account, b->stream);
+    const int order = compare_account_and_stream(a, b->account, b->stream);
     return order != 0 ? order : slice_cmp(a->pattern, b->pattern);
 }
 
 static int compare_consumers(const void *x, const void *y)
 {
     const struct js_dead_letter_view *a = x, *b = y;
-    int order = compare_stream(a, b->account, b->stream);
+    int order = compare_account_and_stream(a, b->account, b->stream);
     order = order != 0 ? order : slice_cmp(a->origin, b->origin);
     return order != 0 ? order : slice_cmp(a->consumer, b->consumer);
 }
@@ -83,12 +83,12 @@ static struct dead_letter_subjects dead_letter_subjects_of_stream(const struct d
     size_t first = 0, end = d->count;
     while (first < end) {
         const size_t middle = first + (end - first) / 2;
-        if (compare_stream(&d->views[middle], f->account, f->name) < 0)
+        if (compare_account_and_stream(&d->views[middle], f->account, f->name) < 0)
             first = middle + 1;
         else
             end = middle;
     }
-    while (end < d->count && compare_stream(&d->views[end], f->account, f->name) == 0)
+    while (end < d->count && compare_account_and_stream(&d->views[end], f->account, f->name) == 0)
         end++;
     if (first == end || !f->has_state)
         return (struct dead_letter_subjects){.count = 0};

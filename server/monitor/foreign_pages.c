@@ -27,7 +27,7 @@ static bool is_numeric_host(slice host)
 /* Returns whether the Host header suggests DNS rebinding: another site may have pointed that name at
  * loopback, so that its page has this port's origin and sends no Origin. Such a page can add a proxy's
  * headers, but its Host must name the port at which it reaches this server. */
-static bool has_foreign_host(const struct options *o, const struct http_request *r)
+static bool may_be_dns_rebinding(const struct options *o, const struct http_request *r)
 {
     enum { HTTP_PORT = 80 };
     struct websocket_origin host;
@@ -41,7 +41,8 @@ static bool has_foreign_host(const struct options *o, const struct http_request 
 const char *foreign_page_refusal_reason(const struct options *o, const struct http_request *r)
 {
     struct websocket_origin from;
-    /* A password suffices: no page has it, and no reply lets another site use the browser's credentials. */
+    /* A password suffices: no web page knows it, and no reply lets another site use the browser's
+     * credentials. */
     const bool is_local_port = websocket_is_loopback(o->http_host);
     if ((!r->on_loopback && !is_local_port) || o->http_password.len > 0)
         return NULL;
@@ -50,7 +51,7 @@ const char *foreign_page_refusal_reason(const struct options *o, const struct ht
     if ((is_local_port || !r->forwarded) && !websocket_origin_is_local(r->origin) &&
         (websocket_origin_read(r->origin, &from) != NULL || !is_listed(o, &from, false)))
         return "a page of another site may not read a port on loopback: list its origin in http_origins";
-    if (r->by_browser && has_foreign_host(o, r))
+    if (r->by_browser && may_be_dns_rebinding(o, r))
         return "a browser must call a port on loopback by a loopback name: list this one in http_origins";
     return NULL;
 }

@@ -8,8 +8,7 @@
 #include "server/config/options.h"
 #include "server/monitor/http.h"
 
-/* Returns why the request is refused, and what would allow it, as a static text. Returns NULL if it may
- * pass. */
+/* Returns a static text that says why the request is refused and what would allow it, or NULL. */
 const char *foreign_page_refusal_reason(const struct options *o, const struct http_request *r);
 
 #endif

@@ -55,7 +55,7 @@ static bool is_known_option(slice name)
     return false;
 }
 
-/* Returns the name of a member of a system request that is unknown and true, or an empty slice. */
+/* Returns the name of an unknown member of the request's JSON that is true, or an empty slice. */
 static slice find_unknown_true_option(slice body)
 {
     struct codec_json p;

@@ -475,7 +475,7 @@ static void on_closed(struct net_conn *conn)
     struct http_conn *c = conn_of(conn);
     net_disarm(conn->loop, &c->timer);
     atomic_fetch_sub(&c->server->conns, 1);
-    if (conn->holds == 0) /* With holds left, the response is still being built. */
+    if (conn->holds == 0) /* While the connection is held, the response is still being built. */
         set_response_in_progress(c, false);
 }
 
@@ -513,7 +513,7 @@ static void on_accepted(struct net_loop *l, struct env_pipe *pipe, void *ctx)
     }
     c->server = s;
     char peer[NET_ADDR_TEXT];
-    net_peer_text(pipe, peer);
+    net_format_peer_address(pipe, peer);
     c->on_loopback = websocket_is_loopback(slice_str(peer));
     c->minor = 1;
     c->conn.write_deadline = WRITE_NS;

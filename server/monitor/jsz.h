@@ -48,9 +48,9 @@ struct jsz {
     uint64_t streams, consumers, messages, bytes, streams_led, consumers_led;
     struct jsz_stream *documents;
     struct dead_letter_subjects *dead_letters; /* NULL unless the options ask for them */
-    /* If it is set, each stream's loop calls this with its index for each of its streams. */
+    /* If this is set, each loop calls it for each of its streams. `loop` is that loop's index. */
     void (*visit)(void *ctx, unsigned loop, struct hosted_stream *);
-    /* If it is set, the API loop calls this before the first visit. */
+    /* If this is set, the API loop calls it before the first call of `visit`. */
     void (*prepare_visits)(void *ctx);
     void *visit_ctx;
     /* The number of streams that the account `options.account` has on disk, if that account has no
@@ -58,7 +58,6 @@ struct jsz {
     uint64_t unserved;
 };
 
-/* Creates the state for a request, with a copy of the options. */
 struct jsz *jsz_new(struct view_request *a, const struct jsz_options *which);
 /* [the request's home loop] Collects what the options select, and then calls `done` on some loop. The server
  * must have JetStream. */

@@ -86,7 +86,7 @@ static void put_account_labels(const struct writer *w, slice id, slice name)
     metrics_put_label(w->m, "account_id", id);
 }
 
-/* Returns a copy of the page from `start` on. It is empty after an allocation failure. */
+/* The copy is empty after an allocation failure. */
 static slice copy_page_text_from_offset(const struct writer *w, size_t start)
 {
     const struct codec_out *out = &w->m->text->out;

@@ -28,7 +28,7 @@ struct copied_stream {
 /* What one loop has copied. The copies lie in the arena. */
 struct loop_copies {
     struct arena *arena;
-    struct text details; /* The buffer in which details are written. */
+    struct text details; /* The buffer in which a stream's or consumer's extra JSON members are written. */
     struct copied_stream *streams;
     struct copied_consumer **consumers_end;
     size_t count;
@@ -114,7 +114,7 @@ static void copy_stream(void *ctx, unsigned loop, struct hosted_stream *h)
         js_view_consumers(h, false, copy_consumer, l);
 }
 
-static void find_dead_letters(void *ctx)
+static void find_dead_letter_subjects(void *ctx)
 {
     struct metrics_collector *c = ctx;
     dead_letter_subjects_find(&c->dead_letters, c->z->node, false);
@@ -131,7 +131,7 @@ struct metrics_collector *metrics_attach_collector(struct jsz *z)
         text_init(&c->loops[i].details);
     }
     z->visit = copy_stream;
-    z->prepare_visits = find_dead_letters;
+    z->prepare_visits = find_dead_letter_subjects;
     z->visit_ctx = c;
     return c;
 }
@@ -225,7 +225,7 @@ static int by_name(const void *x, const void *y)
     return c != 0 ? c : slice_cmp(a->name, b->name);
 }
 
-/* Returns all streams in order, so that every scrape chooses the same ones, or NULL on allocation failure. */
+/* The order makes every scrape choose the same streams. Returns NULL on allocation failure. */
 static const struct copied_stream **sort_streams(const struct metrics_collector *c, size_t *count)
 {
     size_t total = 0;

@@ -24,8 +24,7 @@ struct metrics_rows {
     size_t leaderless_streams, leaderless_consumers, damaged_streams, tier_failing_streams;
 };
 
-/* [job] Chooses the rows, which live as long as the collector and its `z`. Returns false on allocation
- * failure. */
+/* [job] The rows live as long as the collector and its `z`. Returns false on allocation failure. */
 bool metrics_choose_rows(struct metrics_collector *, struct metrics_rows *);
 
 #endif

@@ -174,9 +174,8 @@ struct survey {
 const char *survey_state_name(enum survey_state state);
 /* Returns the state that the problem gives an item, or SURVEY_OK. */
 enum survey_state survey_state_of(enum problem);
-/* Returns whether `s` has data of other servers that the monitoring port's current settings forbid showing.
- */
-bool survey_has_data_port_may_not_show(const struct survey *s, const struct monitor *m);
+/* Returns whether `s` has data of other servers that the monitoring port may not show any more. */
+bool survey_has_restricted_data(const struct survey *s, const struct monitor *m);
 /* [any] Releases a reference to the survey. NULL is allowed. */
 void survey_drop(struct survey *s);
 

@@ -42,7 +42,6 @@ struct evidence {
     bool by_leader;
 };
 
-/* What the leader of one stream has reported about the dead letters of consumers. */
 struct letter_count {
     struct letter_count *next;
     slice account;
@@ -83,9 +82,9 @@ static void add_stream_row(struct merger *m, const struct survey_server *server,
     }
 }
 
-/* Returns whether the reply may name the stream or consumer. On a monitoring port without a password, that
- * requires a replica on a server whose own monitoring port has no password. */
-static bool may_show_assignment_on_port(const struct survey *s, const struct survey_assignment *a)
+/* A port without a password shows a stream or consumer only if one of its replicas is on a server whose own
+ * monitoring port has no password either. */
+static bool may_list_stream_or_consumer(const struct survey *s, const struct survey_assignment *a)
 {
     for (size_t i = 0; s->is_public && i < s->server_count; i++) {
         for (size_t k = 0; !s->servers[i].is_guarded && k < a->peer_count; k++) {
@@ -102,7 +101,7 @@ static void add_all_sightings(struct merger *m, const struct jsz_row *reports)
     m->count = 0;
     for (const struct survey_assignment *a = s->table == NULL ? NULL : s->table->assignments; a != NULL;
          a = a->next) {
-        if (may_show_assignment_on_port(s, a))
+        if (may_list_stream_or_consumer(s, a))
             add_sighting(m, (struct sighting){a->name, .assignment = a});
     }
     for (size_t i = 0; i < s->server_count; i++) {
@@ -606,8 +605,7 @@ static int compare_consumer(const void *key, const void *item)
     return by_name(key, &(struct sighting){.name = {i->account, i->stream, i->name}});
 }
 
-/* Gives each consumer the number of its dead letters. It stays unknown unless every stream that takes them
- * has reported. */
+/* A consumer's count stays unknown unless every stream that stores its dead letters has reported. */
 static void add_dead_letter_counts_to_consumers(const struct merger *m)
 {
     struct sum {

@@ -1,8 +1,8 @@
 /* survey_problems.h: the problems of the whole cluster, for /clusterz and the dashboard's banner.
  *
- * Each server names its own problems in its reply to the health check. The survey adds only what no server
- * can report: a server that is offline or does not reply, the streams and consumers that lack that server,
- * and what the replies of a Go server show. All of them are rows of base/problem.h.
+ * Each server names its own problems in its reply to the health check. Merging adds only what no server can
+ * report: a server that is offline or does not reply, the streams and consumers that lack that server, and
+ * what the replies of a Go server show. All of them are rows of base/problem.h.
  *
  * [job] The job that merges a survey adds problems. Afterwards any thread may write them. */
 #ifndef SERVER_MONITOR_SURVEY_PROBLEMS_H

@@ -19,7 +19,7 @@ struct ocsp {
     enum opt_ocsp_mode mode;
     char *url;              /* overrides the responder of certificates; or NULL */
     char *store_dir;        /* NULL: staples are not saved */
-    _Atomic int64_t skew_s; /* the tolerance for the times in staples */
+    _Atomic int64_t skew_s; /* The clock skew, in seconds, that is tolerated in stapled responses. */
 
     struct staple_watch *watches; /* the stapled certificates; under the lock */
     /* Counts the calls of ocsp_configure, to tell old staples from new ones. */
@@ -41,8 +41,7 @@ struct ocsp_query {
     const char *url;
     double timeout_s;
     bool post;
-    /* Optional. Returns false, with a reason in `why`, for a response after which the next responder is
-     * asked. */
+    /* Optional. If it returns false, with a reason in `why`, the next OCSP responder is asked. */
     bool (*accepts)(void *ctx, slice response, char why[HTTP_ERROR_MAX]);
     void *ctx;
 };

@@ -28,8 +28,8 @@ enum { CLAIMS_SUBS = 8, CLAIMS_INBOX_MAX = 48 };
 #define CLAIMS_PACK_SUBJECT "$SYS.REQ.CLAIMS.PACK"
 #define CLAIMS_PACK_QUEUE   "responder"
 #define CLAIMS_PACK_INBOX   "PACK" /* The last token of the reply subject of a PACK request. */
-/* The payload of a lookup whose sender also reads the line -ACCOUNT|REQUEST of a deleted account. The Go
- * server ignores it. */
+/* A lookup with this payload also accepts the line -ACCOUNT|REQUEST of a deleted account as its reply. The Go
+ * server ignores the payload. */
 #define CLAIMS_WANTS_DELETION "-"
 
 struct claims {

@@ -74,7 +74,7 @@ static bool is_dir_resolver(const struct jwt_account_work *w)
 
 #define UNTRUSTED "account JWT issuer is not trusted"
 
-static bool is_older_than_loaded(const struct jwt_account_work *w, slice account, int64_t issued)
+static bool is_older_than_loaded_jwt(const struct jwt_account_work *w, slice account, int64_t issued)
 {
     const struct jwt *loaded = jwt_account_set_find(w->set, account);
     return loaded != NULL && loaded->issued > issued;
@@ -98,7 +98,7 @@ static void update(struct claims_call *c, struct jwt_account_work *w, struct jwt
         set_status(c, t->subject, say->invalid, "validation errors: [%.1000s]", check.text);
     } else if (is_dir_resolver(w) && !claimed_mappings_check(t, mapping)) {
         set_status(c, t->subject, say->invalid, "%s", mapping);
-    } else if (is_older_than_loaded(w, t->subject, t->issued)) {
+    } else if (is_older_than_loaded_jwt(w, t->subject, t->issued)) {
         set_status(c, t->subject, say->error, RESOLVER_OLDER);
     } else if (untimely != NULL && is_dir_resolver(w) && resolver_has(w->resolver, t->subject)) {
         set_status(c, t->subject, say->invalid, "%s, so the account keeps its present JWT", untimely);
@@ -208,7 +208,7 @@ static const char *read_request(const struct claims *c, const struct jwt_account
     r->text = jwt_text_new(text);
     if (r->text == NULL || r->memory == NULL)
         return "out of memory";
-    /* The signature's base64 may contain line breaks, which a line of a pack may not. */
+    /* The signature's base64 may contain line breaks, which a line of a PACK reply may not. */
     r->text->len = 0;
     for (size_t i = 0; i < text.len; i++) {
         if (text.ptr[i] > ' ')
@@ -231,7 +231,7 @@ static void free_request(struct delete_request *r)
 static const char *delete_account(struct jwt_account_work *w, const struct delete_request *r, slice account)
 {
     const char *why =
-        is_older_than_loaded(w, account, r->jwt->issued)
+        is_older_than_loaded_jwt(w, account, r->jwt->issued)
             ? RESOLVER_REISSUED
             : resolver_delete(w->resolver, account, slice_make(r->text->bytes, r->text->len), r->jwt->issued);
     w->changed |= why == NULL && jwt_account_set_remove(w->set, account);
@@ -299,7 +299,7 @@ static void apply_account_deletion_from_peer(struct claims_call *c, struct jwt_a
 
 /* ---- lookup, pack and list requests ---- */
 
-/* If there is a text, appends the prefix and ACCOUNT|TEXT, and frees the text. Returns whether it did. */
+/* Unless `text` is NULL, appends the prefix and ACCOUNT|TEXT, and frees `text`. Returns whether it did. */
 static bool put_line(struct claims_call *c, slice prefix, slice account, uint8_t *text, size_t len)
 {
     const uint32_t all = (uint32_t)(prefix.len + account.len + 1 + len);

@@ -23,7 +23,6 @@ struct jwt_account_set {
 /* Returns an empty set that trusts the configured operators, or NULL with a message in `err`. */
 struct jwt_account_set *jwt_account_set_new(const struct options *o, struct log *log,
                                             char err[SETTINGS_ERROR_MAX]);
-/* Returns a new set with the same JWTs. */
 struct jwt_account_set *jwt_account_set_copy(const struct jwt_account_set *s);
 
 /* Returns the account's JWT, borrowed from the set, or NULL. */

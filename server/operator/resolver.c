@@ -148,7 +148,7 @@ static int read_file(struct disk *disk, const char *path, uint64_t most, uint8_t
     return 0;
 }
 
-/* Like read_file, but returns 0 with *text NULL if the account has no such file that can hold a JWT. */
+/* Like read_file, but returns 0 with *text NULL if the file is missing or cannot hold a JWT. */
 static int read_account(const struct resolver *r, slice account, const char *suffix, uint8_t **text,
                         size_t *len)
 {
@@ -186,8 +186,8 @@ static bool read_jwt(const struct resolver *r, slice account, struct jwt **out)
     return ok;
 }
 
-/* Stores when the JWT in one of the account's files was issued. A delete request was verified when it was
- * stored, and outlasts its signer. Returns false if the file could not be read. */
+/* Sets *issued to the issue time of the JWT in the account's file. A delete request is not verified again, so
+ * that it outlasts its signing key. Returns false if the file could not be read. */
 static bool read_issue_time(const struct resolver *r, slice account, const char *suffix, int64_t *issued)
 {
     char path[DISK_PATH_MAX];
@@ -237,7 +237,7 @@ static int write_file(struct resolver *r, slice name, const char *suffix, slice 
 
 /* ---- storing JWTs ---- */
 
-/* Removes a JWT of a directory. Returns false if its file could not be removed. */
+/* For a directory resolver. Returns false if the JWT's file could not be removed. */
 static bool remove_jwt(struct resolver *r, struct kept *k)
 {
     if (remove_file(r, slice_str(k->account), LIVE) < 0)
@@ -260,8 +260,8 @@ static bool has_room(struct resolver *r)
     return remove_jwt(r, oldest);
 }
 
-/* Returns whether the stored JWT is kept instead of `text`, which was issued at `issued`. If both are from
- * the same second, a pushed JWT wins, and in a merge the greater text wins, so that all servers agree. */
+/* If `text` was issued in the same second as the stored JWT, a pushed `text` wins. In a merge the greater
+ * text wins instead, so that all servers agree. */
 static bool stored_jwt_wins(const struct resolver *r, const struct kept *k, slice text, int64_t issued,
                             bool merge)
 {
@@ -355,7 +355,7 @@ bool resolver_has(const struct resolver *r, slice account)
 
 /* ---- deleted accounts ---- */
 
-/* Writes the request to the account's file, unless that has a later one. Returns 0 or a negative errno. */
+/* Stores the account's delete request, unless a later one is stored. Returns 0 or a negative errno. */
 static int keep_request(struct resolver *r, slice account, slice request, int64_t issued)
 {
     struct jwt *old;
@@ -405,7 +405,6 @@ uint8_t *resolver_delete_request_of(const struct resolver *r, slice account, siz
     return NULL;
 }
 
-/* Returns the account whose file has this name and suffix, or an empty slice. */
 static slice account_of_file(const char *name, bool is_dir, const char *suffix)
 {
     const char *dot = strchr(name, '.');
@@ -445,7 +444,7 @@ static void forget_undone_deletion(void *ctx, slice account)
         (void)remove_file(r, account, DELETED); /* The next start or reload tries again. */
 }
 
-static int convert_deletion(void *ctx, slice account, slice request, bool is_restored)
+static int migrate_old_deletion_record(void *ctx, slice account, slice request, bool is_restored)
 {
     char err[JWT_ERROR_MAX];
     struct resolver *r = ctx;
@@ -462,7 +461,7 @@ static int convert_deletion(void *ctx, slice account, slice request, bool is_res
 }
 
 /* Replaces the file `deletions` of earlier releases by a file for each account. It is crash-safe. */
-static int convert_deletions(struct resolver *r)
+static int migrate_old_deletions_file(struct resolver *r)
 {
     char path[DISK_PATH_MAX];
     struct disk_stat st;
@@ -474,7 +473,7 @@ static int convert_deletions(struct resolver *r)
         return rc == -ENOENT ? 0 : rc;
     rc = read_file(r->disk, path, DELETIONS_FILE_MAX, &text, &len);
     if (rc == 0)
-        rc = deletions_read(slice_make(text, len), convert_deletion, r);
+        rc = deletions_read(slice_make(text, len), migrate_old_deletion_record, r);
     free(text);
     return rc < 0 ? rc : disk_unlink(r->disk, path);
 }
@@ -550,7 +549,7 @@ static bool open_resolver_dir(struct resolver *r, int64_t now, char err[RESOLVER
     if (rc == 0)
         rc = index_directory(r, now);
     if (rc == 0)
-        rc = convert_deletions(r);
+        rc = migrate_old_deletions_file(r);
     if (rc == 0)
         resolver_each_deleted(r, forget_undone_deletion, r);
     if (rc < 0)
@@ -558,7 +557,7 @@ static bool open_resolver_dir(struct resolver *r, int64_t now, char err[RESOLVER
     return rc >= 0;
 }
 
-static bool is_trusted(const struct resolver *r, const struct jwt_text *text)
+static bool has_trusted_jwt_signer(const struct resolver *r, const struct jwt_text *text)
 {
     struct jwt *t = jwt_text_read(text);
     const bool trusted = t != NULL && trust_key_has_signed(r->trust, t);
@@ -582,7 +581,7 @@ static const char *save_preload(struct resolver *r, const struct opt_preload *p,
     /* A stored JWT of the same second may have been pushed, so the preload does not replace it. */
     if (k != NULL && (resolver_keeps(r, &t) || stored_jwt_wins(r, k, SLICE_EMPTY, t.issued, true)))
         return NULL;
-    if (k != NULL && !is_trusted(r, p->text))
+    if (k != NULL && !has_trusted_jwt_signer(r, p->text))
         return NULL;
     const char *why = save(r, text, p->text, &t, true, now);
     k = find(r, t.subject);
@@ -625,7 +624,7 @@ void resolver_inherit_newer_jwts(struct resolver *r, const struct resolver *old)
         /* Within one second, a pushed JWT wins over an unchanged preload, but not over a new one. */
         const bool is_newer = was->issued != k->issued ? was->issued > k->issued
                                                        : memcmp(was->preload, k->hash, sizeof k->hash) == 0;
-        if (!is_newer || !is_trusted(r, was->text))
+        if (!is_newer || !has_trusted_jwt_signer(r, was->text))
             continue;
         jwt_text_unref(k->text);
         k->text = jwt_text_ref(was->text);

@@ -59,7 +59,6 @@ const char *resolver_why_superseded(const struct resolver *r, const struct jwt *
 /* Removes the account's JWT from a directory, and keeps `request`, the text of a verified delete request that
  * was issued at `issued`. Returns NULL, or a static text if the JWT is newer than that or the disk fails. */
 const char *resolver_delete(struct resolver *r, slice account, slice request, int64_t issued);
-/* Returns whether release 0.7.0 has restored the account after a delete request of that time. */
 bool resolver_was_deletion_undone(const struct resolver *r, slice account, int64_t issued);
 /* Returns the request that has deleted the account, which the caller frees, or NULL. */
 uint8_t *resolver_delete_request_of(const struct resolver *r, slice account, size_t *len);

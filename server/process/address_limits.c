@@ -22,7 +22,7 @@ static struct limit {
     rlim_t given, lowered;
 } limits[LIMITS] = {[SPACE] = {.resource = RLIMIT_AS}, [DATA] = {.resource = RLIMIT_DATA}};
 
-/* If the hard limit has been lowered since the start, this fails, and that limit holds. */
+/* If the hard limit was lowered since the start, setrlimit fails, and the hard limit applies. */
 static void set_soft_limits(bool raised)
 {
     for (const struct limit *l = limits; l < limits + LIMITS; l++) {
@@ -34,7 +34,7 @@ static void set_soft_limits(bool raised)
     }
 }
 
-static void set_address_reserve_usable(bool on)
+static void set_address_limits_raised(bool on)
 {
     static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
     if (on)
@@ -69,7 +69,7 @@ void address_limits_start(void)
         return;
     reduce_default_thread_stack_size();
     set_soft_limits(false);
-    must_set_reserve(set_address_reserve_usable);
+    must_set_memory_reserve_hook(set_address_limits_raised);
 }
 
 int64_t address_limit(void)
@@ -78,7 +78,6 @@ int64_t address_limit(void)
     return (int64_t)(space == 0 || (data != 0 && data < space) ? data : space);
 }
 
-/* Sets the numbers of pages that count toward each limit. Returns false if the kernel does not tell them. */
 static bool read_mapped_pages(int64_t pages[LIMITS])
 {
     char text[160] = "";

@@ -27,12 +27,10 @@ int64_t thread_limit(const char *root);
 /* Returns GOMEMLIMIT in bytes ("512MiB"), or 0 if it is unset, "off" or malformed. */
 int64_t memory_limit_of_environment(void);
 
-/* Returns the least of the limits of the control groups, address_limit and GOMEMLIMIT, in bytes; 0 without
- * any. */
+/* Returns the smallest of the cgroup limits, address_limit and GOMEMLIMIT in bytes, or 0 if there is none. */
 int64_t memory_limit(const char *root);
 
-/* Returns the bytes of socket buffers that count toward the limit of the nearest control group that has one.
- */
+/* Returns the bytes of socket buffers that count toward the nearest cgroup's memory limit. */
 int64_t memory_of_sockets(const char *root);
 
 /* Returns the least of the physical memory and memory_limit, in bytes; 0 if

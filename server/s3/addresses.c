@@ -45,7 +45,7 @@ void s3_aws_host(const struct s3_config *c, enum s3_service service, char host[H
              dual && service == S3_SERVICE_STS ? p->dual_stack_domain : p->domain);
 }
 
-slice s3_instance_endpoint(const struct s3_config *c)
+slice s3_instance_metadata_url(const struct s3_config *c)
 {
     static const char mode[] = "AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE";
     slice named = s3_variable(c, "AWS_EC2_METADATA_SERVICE_ENDPOINT");

@@ -293,7 +293,7 @@ static bool from_container(struct search *s, slice relative, slice full)
 }
 
 /* Extends the error of a request for the instance's token that got no reply. Returns false. */
-static bool suggest_hop_limit(const struct search *s)
+static bool add_hop_limit_advice_to_error(const struct search *s)
 {
     const struct bucket_error cause = *s->error;
     return bucket_fail(s->error, "%s; a container needs an HttpPutResponseHopLimit of 2", cause.text);
@@ -301,7 +301,7 @@ static bool suggest_hop_limit(const struct search *s)
 
 static bool from_instance(struct search *s)
 {
-    slice endpoint = s3_instance_endpoint(s->config);
+    slice endpoint = s3_instance_metadata_url(s->config);
     s->source = "the instance";
     if (s3_env_variable_equals(s->config, "AWS_EC2_METADATA_DISABLED", "true"))
         return fail(s, "AWS_EC2_METADATA_DISABLED is set");
@@ -311,7 +311,7 @@ static bool from_instance(struct search *s)
     s3_printf(&s->url, "%.*s/latest/api/token", S3_TEXT(endpoint));
     s3_printf(&s->headers, "X-aws-ec2-metadata-token-ttl-seconds: 60\r\n");
     if (!call(s, "PUT"))
-        return s->reply.status == 0 ? suggest_hop_limit(s) : false;
+        return s->reply.status == 0 ? add_hop_limit_advice_to_error(s) : false;
     if (!checked(s, fits_a_header(reply_of(s))))
         return false;
     s->url.len = s->headers.len = 0;

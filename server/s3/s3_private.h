@@ -69,13 +69,12 @@ bool s3_host_is_google(const char *host);
 
 enum s3_service { S3_SERVICE_S3, S3_SERVICE_STS };
 
-/* Returns whether a variable of the environment has this value, in any case. */
+/* The comparison ignores letter case. */
 bool s3_env_variable_equals(const struct s3_config *, const char *name, const char *value);
-/* Writes the host of a service in the configuration's region, which must be set. */
+/* Writes the service's host name in the configuration's region, which must be set. */
 void s3_aws_host(const struct s3_config *, enum s3_service, char host[HTTP_HOST_MAX]);
-/* Returns the URL of the instance's metadata service, or an empty text if the environment's mode is invalid.
- */
-slice s3_instance_endpoint(const struct s3_config *);
+/* Returns the URL of the EC2 metadata service, or an empty text if the endpoint mode variable is invalid. */
+slice s3_instance_metadata_url(const struct s3_config *);
 
 /* ---- credentials.c ---- */
 

@@ -30,7 +30,7 @@ static bool admits(const struct net_guard *g, struct net_loop *l, struct env_pip
     const bool speaks_http = kind == OPT_PORT_WEBSOCKET || kind == OPT_PORT_MONITORING;
     char address[NET_ADDR_TEXT];
     if (o->private_ports >> kind & 1u) {
-        net_peer_text(pipe, address);
+        net_format_peer_address(pipe, address);
         *reply = speaks_http             ? SLICE_LIT(HTTP_REFUSAL)
                  : kind == OPT_PORT_MQTT ? SLICE_LIT(MQTT_REFUSAL)
                  : kind == OPT_PORT_NATS ? SLICE_LIT(NATS_REFUSAL)

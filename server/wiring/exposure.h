@@ -1,6 +1,6 @@
 /* exposure.h: keeps peers with a public address off the ports that are open by accident.
  *
- * A port is *private* if it has no login and its host was not written (options.private_ports). The guard
+ * A port is *private* if it has no login and no listen host is configured (options.private_ports). The guard
  * reads the current settings, so a reload that adds users or writes the host applies to the next peer. Call
  * the functions on a connection loop.
  *
@@ -12,7 +12,7 @@
 #include "net/listener.h"
 #include "server/config/options.h"
 
-/* Returns the guard for the listener of a port. It points to the host. */
+/* The guard keeps the pointer to the client_host. */
 struct net_guard exposure_listener_guard(struct client_host *, enum opt_port_kind);
 
 /* Returns true if `address` is public, and then logs that the port refuses the peer. */

@@ -114,7 +114,7 @@ static bool take_default_tls(struct ocsp *ocsp, struct leaf_options *lo, char er
     return (lo->tls_default = settings_tls(ocsp, TLS_OF_HUBS, &any, err)) != NULL;
 }
 
-/* Lists the accounts in default_js_domain, beginning with those for which it has an empty domain. */
+/* The accounts with an empty domain come first. */
 static void list_accounts_with_default_js_domain(const struct options *o, struct leaf_options *lo)
 {
     const struct opt_pairs *d = &o->default_domains;
@@ -142,7 +142,7 @@ static bool joins(void *js, bool same_domain)
     return js_node_joins(js, same_domain);
 }
 
-static bool is_apart_from_hub(void *js)
+static bool is_jetstream_independent_of_hub(void *js)
 {
     return js_node_is_independent_of_hub(js);
 }
@@ -196,7 +196,7 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
     lo.may_extend_hub = jetstream_has_hub(o) && jetstream_is_clustered(o) && !lo.no_extension &&
                         lo.open_account_count == 0 && !slice_eq_str(o->jetstream.extension_hint, "no_extend");
     lo.joins = js == NULL ? NULL : joins;
-    lo.is_apart = js == NULL ? NULL : is_apart_from_hub;
+    lo.is_apart = js == NULL ? NULL : is_jetstream_independent_of_hub;
     lo.reached = js == NULL ? NULL : reached;
     lo.joins_ctx = lo.reached_ctx = js;
     if (!advertise(o, &lo, err) || !server_leafnodes_prepare(o, h->ocsp, &lo.inbound, err))

@@ -5,7 +5,7 @@
 
 #include "client/host.h"
 
-/* Replaces the host's settings, and retires the old ones through `r`. */
+/* Replaces the link settings of `h`. The old ones are freed by epoch-based reclamation through `r`. */
 void link_settings_apply(struct client_host *h, const struct client_settings *server, struct epoch_reader *r);
 /* Frees the host's settings after the loops have ended. */
 void link_settings_free(struct client_host *h);

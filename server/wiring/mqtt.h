@@ -17,8 +17,8 @@ bool mqtt_is_leaf_with_own_streams(const struct options *o);
 bool mqtt_is_leaf_cluster_with_own_streams(const struct options *o);
 /* Returns whether the server has an mqtt block, or may have to relay the MQTT messages of other servers. */
 bool mqtt_server_is_needed(const struct options *o);
-/* Creates the host from the mqtt block, without listening yet. `jetstream` points to the server's JetStream
- * node pointer, which may be set later. */
+/* Creates the MQTT server from the mqtt block, without listening yet. `jetstream` points to the server's
+ * JetStream node pointer, which may be set later. */
 struct mqtt_server *mqtt_server_new(struct client_host *h, const struct options *o,
                                     struct js_node *_Atomic const *jetstream);
 /* [first loop] Starts listening. Returns the bound port, or -1 after logging a fatal error. */

@@ -38,13 +38,13 @@ struct net_tls_context *settings_tls(struct ocsp *ocsp, enum tls_purpose purpose
 const char *settings_check(const struct options *o, char err[SETTINGS_ERROR_MAX]);
 
 struct jwt_account_set;
-/* Accounts that the options do not list: those of operators. */
+/* The accounts that come from JWTs in operator mode, and that the options do not list. */
 struct settings_jwts {
     /* Sets the accounts, the trust and the system account of `cfg`. Returns false on allocation failure. */
     bool (*describe)(struct jwt_account_set *, int64_t now, struct arena *, struct accounts_config *cfg);
     struct jwt_account_set *set; /* the accounts from JWTs, or NULL */
 };
-/* Builds the table of accounts and users. accounts_new describes `old`. */
+/* Builds the table of accounts and users. See accounts_new for the meaning of `old`. */
 struct accounts *settings_accounts(const struct options *o, struct client_host *h, unsigned slots,
                                    uint64_t *last_id, struct accounts *old, struct epoch_reader *r,
                                    struct settings_jwts jwts, char err[SETTINGS_ERROR_MAX]);

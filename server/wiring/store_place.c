@@ -88,8 +88,8 @@ static bool prefers_temporary_dir(struct disk *d)
            exists(d, "/.dockerenv") || exists(d, "/run/.containerenv");
 }
 
-/* Returns whether a new store may be created in the directory. It also returns true if the directory's volume
- * is not mounted, so that the start fails: the store may be on that volume. */
+/* Also returns true if the directory's volume is not mounted. The start then fails, which is intended,
+ * because the store may be on that volume. */
 static bool may_create_store_in_directory(struct disk *d, const char *dir)
 {
     char point[DISK_PATH_MAX], probe[DISK_PATH_MAX];
@@ -120,7 +120,7 @@ static size_t choose_default_store_dir(const struct places *p, struct disk *d, c
     return found < p->count ? found : TEMPORARY;
 }
 
-/* A store that exists is used although its volume is missing, because fstab may be outdated. */
+/* An existing store is used even if its volume is not mounted, because fstab may be outdated. */
 static bool check_mount(struct disk *d, struct log *log, const char *dir, char *err, size_t size)
 {
     char point[DISK_PATH_MAX];

@@ -104,8 +104,8 @@ static bool repeats(void *ctx, const char *address, slice text)
     return log_peer_repeats(((struct websocket_server *)ctx)->clients, LOG_ERR, address, text);
 }
 
-/* Returns the rule that keeps this kind of peer off the WebSocket port, with advice, or NULL. `tls` is the
- * TLS block of the port that such peers normally use. */
+/* Returns the reason, with advice, or NULL if the port admits this kind of peer. `tls` is the TLS block of
+ * the port that such peers normally use. */
 static const char *why_websocket_port_refuses_peer(const struct options *o, enum websocket_path path,
                                                    const struct opt_tls *tls)
 {

@@ -11,7 +11,7 @@ struct websocket_server;
 struct mqtt_host;
 struct leaf_nodes;
 
-/* Creates the server, without listening yet. Each upgrade uses the host's current settings. `mqtt` is NULL
+/* Creates the server, without listening yet. Each upgrade uses the current settings of `h`. `mqtt` is NULL
  * without an mqtt block. */
 struct websocket_server *websocket_server_new(struct client_host *h, struct mqtt_host *mqtt);
 /* [first loop] Starts listening. Returns the bound port, 0 if none is configured, or -1 after logging a fatal

@@ -1,5 +1,4 @@
-/* gateway_hooks.h: what fabric.c and the leaf nodes call in the gateways. gateways.h defines the terms and
- * the threading rules. */
+/* gateway_hooks.h: what fabric.c and the leaf nodes call. gateways.h has the terms and thread rules. */
 #ifndef FABRIC_GATEWAY_HOOKS_H
 #define FABRIC_GATEWAY_HOOKS_H
 

@@ -145,8 +145,7 @@ struct gateways {
 
 /* ---- gateways.c ---- */
 
-/* [its loop] Adds the connection to the set. Returns false if it is outbound and that cluster already has
- * an outbound one. */
+/* [its loop] Returns false, and adds nothing, for a second outbound connection to a cluster. */
 bool gateways_register(struct gateway *g);
 /* [its loop] Removes the connection from the set, if it is registered. */
 void gateways_unregister(struct gateway *g);

@@ -46,7 +46,7 @@ static void publish_set(struct gateways *gs, struct gateway_set *set, struct gat
         epoch_retire(r, &old->dead, free_set);
 }
 
-/* Adds the gateway to the set, and reserves the set that a removal will need. The caller holds the lock. */
+/* Also allocates the smaller set that the gateway's removal will need. The caller holds the lock. */
 static void add_to_set(struct gateways *gs, struct gateway *g)
 {
     const struct gateway_set *old = atomic_load_explicit(&gs->set, memory_order_relaxed);

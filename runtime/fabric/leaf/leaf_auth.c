@@ -424,7 +424,7 @@ static bool check_websocket_pin(struct leaf *f)
     return false;
 }
 
-/* Closes an accepted connection and returns false if a reload has removed the CA of its certificate. */
+/* Applies only to accepted connections. Returns false if it has closed the connection. */
 static bool close_unless_ca_is_trusted(struct leaf *f)
 {
     struct leaf_nodes *n = leaf_nodes_of(f);

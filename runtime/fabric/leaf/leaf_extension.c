@@ -36,7 +36,7 @@ static bool leads_to_hub_of_system_account(const struct leaf *f)
            leaf_has_system_link(f, delivery_on(f->link.params->delivery, f->link.conn.loop));
 }
 
-/* Returns whether this server extends the peer's JetStream. Equal, non-empty domains prove that. */
+/* Equal, non-empty domains prove that this server extends the peer's JetStream. */
 static bool extends_jetstream_of_peer(const struct leaf *f)
 {
     const struct leaf_nodes *n = leaf_nodes_of(f);

@@ -14,8 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Returns whether only the permission lists apply to the subject, so that it may be part of a train. Every
- * subject with special rules begins with $ or _: MQTT's, JetStream's, and the prefixes of replies. */
+/* Returns whether the subject may be part of a train. Subjects with special handling begin with $ or _. */
 static bool is_ordinary(slice subject)
 {
     return subject.len > 0 && subject.ptr[0] != '$' && subject.ptr[0] != '_';
@@ -46,7 +45,7 @@ static bool is_too_wide_for_inbox(struct delivery *d, struct leaf *f, struct acc
     return !found;
 }
 
-/* All queue groups of the frame have passed `accepts`, so only the first is checked here. */
+/* Each queue group of the frame has passed delivery_ops.accepts, so only the first is checked here. */
 bool leaf_peer_may_receive(struct delivery *d, struct account *a, const struct delivery_frame *to,
                            const struct message *m)
 {
@@ -81,7 +80,7 @@ bool leaf_send_frame(struct delivery *d, struct origin *from, struct account *a,
         d->referral != NULL && d->referral->to == to->peer ? d->referral : NULL};
     struct delivery_frame marked = *to;
     struct leaf_import_marks imports;
-    leaf_mark_imports(d, f, m->subject, &marked, &imports);
+    leaf_add_applied_imports_to_frame(d, f, m->subject, &marked, &imports);
     frame_fill(&e, &texts, &marked, marks, m);
     bool sent = known && leaf_peer_takes_size(f, m) && link_send(&f->link, d, &e, m);
     frame_texts_free(&texts);
@@ -103,7 +102,7 @@ static bool authorize_and_send(struct delivery *d, struct origin *from, struct a
     return leaf_send_frame(d, from, a, to, error != NULL ? error : m);
 }
 
-/* A midge server accepts the publisher's header (stamp.h) beyond its max_payload. */
+/* A stamp (stamp.h) does not count toward the max_payload of a midge server. */
 static bool send_message(struct delivery *d, struct origin *from, struct account *a,
                          const struct delivery_frame *to, struct message *m)
 {
@@ -318,7 +317,7 @@ static void check_delegated_targets_and_publish(struct leaf *f, struct delivery 
         referral.reading = d->referral->reading;
     struct targets_check check = {
         .delivery = d, .principal = &f->principal, .leaf_subject = sent, .referral = &referral};
-    if (!targets_allow_delegated_by_peer(&check, from, m)) {
+    if (!targets_allow_referral(&check, from, m)) {
         link_log(&f->link, LOG_ERR, "Publish Violation: a request was dropped - User \"%s\" (%s)", f->user,
                  check.refusal);
         return;
@@ -328,9 +327,8 @@ static void check_delegated_targets_and_publish(struct leaf *f, struct delivery 
     d->referral = NULL;
 }
 
-/* Returns whether the message is within max_payload. The publisher's header does not count, because the peer
- * does not know the limit of its account or user here. */
-bool leaf_message_fits(const struct leaf *f, struct message *m)
+/* A stamp does not count toward max_payload, because the peer does not know this side's limit. */
+bool leaf_is_within_max_payload(const struct leaf *f, struct message *m)
 {
     if (leaf_size_fits(f, message_size(m), m->hdr.len))
         return true;
@@ -361,7 +359,7 @@ bool leaf_admits_to_train(struct link *l, const struct codec_fabric_msg *m, bool
 {
     const struct principal *p = &leaf_of(l)->principal;
     const struct share *share = account_share(p->account);
-    return !stamp_is_on(share) && leaf_size_fits(leaf_of(l), m->size, m->hdr_size) &&
+    return !stamp_is_enabled_for_account(share) && leaf_size_fits(leaf_of(l), m->size, m->hdr_size) &&
            !is_dead_letter_from_hub(l, slice_first(m->payload, m->hdr_size)) &&
            leaf_is_request_info_trusted(leaf_of(l), m->reply, slice_first(m->payload, m->hdr_size)) &&
            !leads_to_api(leaf_of(l), m->reply) &&
@@ -415,7 +413,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     m.message.number = l->peer.spoke ? peers_take_message_number_from_groups(&from) : 0;
     const bool is_admitted = mqtt_owns_subject(m.message.subject)
                                  ? mqtt_hooks.leaf.admit(f, d, &from, &m.message, &room)
-                                 : leaf_message_fits(f, &m.message) && leaf_may_send(f, &m.message);
+                                 : leaf_is_within_max_payload(f, &m.message) && leaf_may_send(f, &m.message);
     if (!is_admitted) {
         frame_read_free(&m, &from);
         return;
@@ -443,8 +441,8 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
         if (t.on && t.tells && m.message.subject.ptr != in->subject.ptr)
             msg_trace_mapped(&t.trace, d, m.message.subject);
         if (m.message.subject.len > 0 && may_use_targets(f, d, before, &m.message, &referral))
-            (stamp_is_on(m.message.share) ? publish_stamped : publish_admitted)(f, d, &from, before,
-                                                                                &m.message, lacks_copy);
+            (stamp_is_enabled_for_account(m.message.share) ? publish_stamped : publish_admitted)(
+                f, d, &from, before, &m.message, lacks_copy);
         d->referral = NULL;
     }
     traced_end(&t, d);

@@ -1,5 +1,5 @@
-/* Authorizes the messages of a leaf connection in both directions, by its rules (leaf_rules_private.h) and by
- * the replies that earlier messages have opened. docs/internals/prefixes.md lists the cases. */
+/* Authorizes a leaf connection's messages in both directions, by its permissions (leaf_rules_private.h) and
+ * by the reply subjects that earlier messages have allowed. docs/internals/prefixes.md lists the cases. */
 #include "account/reply_prefix.h"
 #include "delivery/withheld.h"
 #include "fabric/leaf/leaf_private.h"
@@ -86,8 +86,7 @@ bool leaf_has_system_link(const struct leaf *f, struct delivery *d)
     return found;
 }
 
-/* Returns whether the peer is a part of this side's JetStream. It then calls the API through the system
- * account, and needs no permission for it in this one. */
+/* Such a peer calls the API through the system account, and needs no permission for it in this account. */
 static bool extends_jetstream(const struct leaf *f, struct delivery *d)
 {
     return leaf_rules_same_domain(leaf_rules_of(f)) && leaf_has_system_link(f, d);

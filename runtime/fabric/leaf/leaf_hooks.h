@@ -1,5 +1,4 @@
-/* leaf_hooks.h: what fabric.c calls in the leaf nodes. leaf_nodes.h defines the
- * terms and the threading rules. */
+/* leaf_hooks.h: what fabric.c calls in the leaf nodes. leaf_nodes.h has the terms and thread rules. */
 #ifndef FABRIC_LEAF_HOOKS_H
 #define FABRIC_LEAF_HOOKS_H
 

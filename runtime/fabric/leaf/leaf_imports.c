@@ -24,7 +24,7 @@
 
 #define MARK_PREFIX PEERS_ONCE "i"
 
-enum { CHAIN_MAX = 4 }; /* The most service imports in a row that are marked. */
+enum { CHAIN_MAX = 4 }; /* The most chained service imports that a frame reports as applied. */
 
 static slice write_mark(slice hub_account, slice subject, char text[LEAF_IMPORT_MARK])
 {
@@ -75,9 +75,9 @@ struct marking {
     size_t count;
 };
 
-/* Marks a service import, and those that the exporter applies to the request in turn. */
-static void mark_service_import(struct marking *m, const struct service_import *im, slice subject,
-                                unsigned depth)
+/* Adds to the frame that this service import was applied, and those that the exporter applies in turn. */
+static void add_applied_service_import(struct marking *m, const struct service_import *im, slice subject,
+                                       unsigned depth)
 {
     SCOPED_OUT text = {.grow = array_grow_out};
     slice there = import_exporter_subject(im, subject, &text);
@@ -85,12 +85,12 @@ static void mark_service_import(struct marking *m, const struct service_import *
         m->count += mark_of(m->leaf, im->exporter->account, there, true, m->room->texts[m->count]).len > 0;
     for (size_t i = 0; there.len > 0 && depth < CHAIN_MAX && i < im->exporter->service_count; i++) {
         if (codec_subject_matches(im->exporter->services[i].local, there))
-            mark_service_import(m, &im->exporter->services[i], there, depth + 1);
+            add_applied_service_import(m, &im->exporter->services[i], there, depth + 1);
     }
 }
 
-void leaf_mark_imports(struct delivery *d, const struct leaf *f, slice subject, struct delivery_frame *to,
-                       struct leaf_import_marks *room)
+void leaf_add_applied_imports_to_frame(struct delivery *d, const struct leaf *f, slice subject,
+                                       struct delivery_frame *to, struct leaf_import_marks *room)
 {
     const struct passed_imports *passed = d->passed;
     room->groups = NULL;
@@ -103,7 +103,7 @@ void leaf_mark_imports(struct delivery *d, const struct leaf *f, slice subject, 
         const struct service_import *im = passed->services[i];
         /* The list also has the imports of messages that this one has caused, so subjects must match. */
         if (im->importer->account == f->principal.account && codec_subject_matches(im->local, subject))
-            mark_service_import(&m, im, subject, 1);
+            add_applied_service_import(&m, im, subject, 1);
     }
     const size_t count = m.count;
     if (count == 0)
@@ -117,7 +117,7 @@ void leaf_mark_imports(struct delivery *d, const struct leaf *f, slice subject, 
 
 /* ---- from the peer ---- */
 
-static bool has_import_marks(const struct origin *from)
+static bool frame_names_applied_imports(const struct origin *from)
 {
     return from->group_count > 0 && slice_starts(from->groups[from->group_count - 1], SLICE_LIT(MARK_PREFIX));
 }
@@ -125,7 +125,7 @@ static bool has_import_marks(const struct origin *from)
 bool leaf_peer_has_applied_import(const struct origin *from, const struct account *exporter, slice subject)
 {
     char text[LEAF_IMPORT_MARK];
-    if (!has_import_marks(from))
+    if (!frame_names_applied_imports(from))
         return false;
     const struct leaf *f = leaf_of(link_of_peer(from->self));
     slice mark = mark_of(f, exporter, subject, false, text);
@@ -138,7 +138,8 @@ bool leaf_peer_has_applied_import(const struct origin *from, const struct accoun
 
 bool leaf_message_duplicates_stream_import(const struct leaf *f, const struct origin *from, slice subject)
 {
-    const struct share *share = has_import_marks(from) ? account_share(f->principal.account) : NULL;
+    const struct share *share =
+        frame_names_applied_imports(from) ? account_share(f->principal.account) : NULL;
     SCOPED_OUT text = {.grow = array_grow_out};
     bool repeats = false;
     for (size_t i = 0; share != NULL && !repeats && i < share->stream_count; i++) {

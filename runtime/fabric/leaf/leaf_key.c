@@ -66,7 +66,8 @@ const char *leaf_sign(const struct leaf *f, struct leaf_signature *s)
         return d->jwt.len > 0 ? "Credentials file has malformed seed" : "Remote nkey has malformed seed";
     const enum nkey_alg alg = seed.alg;
     const slice key = nkey_public_text(&seed, s->text),
-                sig = nkey_sign_for(&seed, NKEY_FOR_LEAF, slice_make(f->nonce, sizeof f->nonce), room);
+                sig =
+                    nkey_sign_for_purpose(&seed, NKEY_FOR_LEAF, slice_make(f->nonce, sizeof f->nonce), room);
     explicit_bzero(&seed, sizeof seed);
     if (key.len == 0 || sig.len == 0)
         return nkey_why_unsupported(alg) != NULL ? nkey_why_unsupported(alg) : "Error signing the nonce";

@@ -1,8 +1,8 @@
 /* leaf_open_replies_private.h: the reply subjects that requests and deliveries have opened in one direction
  * of a leaf connection, although its permissions do not allow them. Private to this directory.
  *
- * An entry is one exact subject. It may be used many times, because a service can stream its responses and
- * a worker can report progress before it acks. The least recently used entry is dropped first. The caller
+ * An entry is one exact subject. It may be used many times, because a service can stream its responses and a
+ * client can report progress before it acks. The least recently used entry is dropped first. The caller
  * provides the locking; `now` is monotonic time in ns. See docs/internals/prefixes.md. */
 #ifndef FABRIC_LEAF_OPEN_REPLIES_PRIVATE_H
 #define FABRIC_LEAF_OPEN_REPLIES_PRIVATE_H
@@ -24,9 +24,9 @@ struct leaf_open_replies {
     size_t bytes;
 };
 
-/* Opens `subject`, which is copied. */
+/* Allows messages on `subject`, which is copied. */
 void leaf_open_replies_add(struct leaf_open_replies *g, slice subject, int64_t now);
-/* Returns whether `subject` is open, and marks it as used. */
+/* Returns whether `subject` is allowed, and makes it the most recently used entry. */
 bool leaf_open_replies_use(struct leaf_open_replies *g, slice subject, int64_t now);
 void leaf_open_replies_free(struct leaf_open_replies *g);
 

@@ -10,8 +10,7 @@
 
 #define LIMIT_KEY  "midge_max_payload"
 #define LIMIT_NOTE "MAX_PAYLOAD"
-/* In the handshake, this text follows the payload limit. It says that the server checks the targets that its
- * peer passes to it (delivery/targets.h). */
+/* This text follows the payload limit in the handshake. It says that the server accepts referrals. */
 #define CHECKS_REFERRED ",\"midge_referrals\":true"
 
 /* Servers add headers to stored messages, such as Nats-Stream-Source. Between midge servers, this many bytes

@@ -49,7 +49,8 @@ struct mqtt_leaf {
     /* The connection's MQTT bridge (mqtt/leaf/bridge.c). Any loop may read the names once `state` is set. */
     struct leaf_bridge {
         struct delivery_service service;
-        struct sub *subs[2]; /* While it is offered: its announcement, and its `_out` subjects. */
+        struct sub *subs[2]; /* While the bridge is offered: the subscription that announces it, and that to
+                                its `_out` subjects. */
         _Atomic enum leaf_bridge_state { LEAF_BRIDGE_NONE, LEAF_BRIDGE_OPEN, LEAF_BRIDGE_USED } state;
         char name[MQTT_BRIDGE_NAME];
         char own[MQTT_NAME_HASH]; /* The hash by which the hub knows this side. */
@@ -57,7 +58,7 @@ struct mqtt_leaf {
     /* The hash of the peer's domain, or 0 if the two sides cannot have forwarding queues for each other
      * (mqtt/delivery/forward.h). */
     _Atomic uint64_t neighbour;
-    _Atomic uint64_t site;    /* The hash that the peer has named as a site, or 0. */
+    _Atomic uint64_t site;    /* The hash by which the peer has identified itself as an MQTT site, or 0. */
     atomic_bool peer_follows; /* The peer has shown on this connection that it can read a forwarding queue. */
     atomic_bool peer_serves;  /* A server on the peer's side keeps its MQTT sessions in this domain. */
     bool is_guest;            /* The peer has named this domain as that of its MQTT sessions. */
@@ -384,11 +385,9 @@ bool leaf_has_system_link(const struct leaf *f, struct delivery *d);
 bool leaf_shares_jetstream(struct delivery *d, const struct delivery_peer *to);
 /* [any, online] Returns whether the message belongs to MQTT sessions in which the peer has no part. */
 bool leaf_withholds_mqtt_state(const struct leaf *f, struct delivery *d, slice subject, slice topic);
-/* Returns whether the permissions keep each side from reading the other's forwarding queue. */
 bool leaf_denies_mqtt_queues(const struct leaf *f, struct delivery *d);
 /* Advertises plain interest of this server to the peer. */
 void leaf_advertise(struct leaf *f, slice subject);
-/* Advertises plain interest that only this connection has. */
 void leaf_advertise_connection_interest(struct leaf *f, slice subject);
 /* [any, online] Lets the peer reply to a message that is about to be sent to it. */
 void leaf_note_sent(struct leaf *f, const struct message *m, int64_t now);
@@ -441,12 +440,11 @@ struct leaf_import_marks {
 };
 /* [any, online] Adds a pseudo queue group for each import that the current message has passed
  * (leaf_imports.c) to the frame's groups, which then point into `room`. */
-void leaf_mark_imports(struct delivery *d, const struct leaf *f, slice subject, struct delivery_frame *to,
-                       struct leaf_import_marks *room);
+void leaf_add_applied_imports_to_frame(struct delivery *d, const struct leaf *f, slice subject,
+                                       struct delivery_frame *to, struct leaf_import_marks *room);
 /* Implements delivery_ops.has_imported. */
 bool leaf_peer_has_applied_import(const struct origin *from, const struct account *exporter, slice subject);
-/* Returns whether the plain subscribers get the peer's message through one of this server's stream imports.
- */
+/* Returns whether the plain subscribers also get the peer's message through a stream import here. */
 bool leaf_message_duplicates_stream_import(const struct leaf *f, const struct origin *from, slice subject);
 
 /* ---- leaf_forward.c ---- */
@@ -465,16 +463,13 @@ bool leaf_peer_may_receive(struct delivery *d, struct account *a, const struct d
 /* [any, online] Sends an authorized message. Returns whether the connection has accepted it. */
 bool leaf_send_frame(struct delivery *d, struct origin *from, struct account *a,
                      const struct delivery_frame *to, struct message *m);
-/* Returns whether the peer's message is within this side's max_payload. */
-bool leaf_message_fits(const struct leaf *f, struct message *m);
-/* Returns whether the peer's frame has subjects for this server to check (delivery/targets.h). */
+bool leaf_is_within_max_payload(const struct leaf *f, struct message *m);
 bool leaf_frame_has_targets_to_check(const struct origin *from);
 /* Publishes the peer's authorized message. `sent` is its subject before the mappings. */
 void leaf_publish(struct leaf *f, struct delivery *d, struct origin *from, slice sent, struct message *m);
 
 /* ---- leaf_alias.c ---- */
 
-/* Records the hub's name for the bound account. */
 void leaf_learn_alias(struct leaf *f);
 
 /* Rewrites the account in the message's Nats-Request-Info to the hub's name for it. The new headers are in
@@ -517,7 +512,6 @@ static inline struct leaf *leaf_of_sub(const struct sub *s)
     const struct delivery_peer *p = (const struct delivery_peer *)s->target;
     return delivery_kind(s) == DELIVERY_LEAF && p->behind == NULL ? leaf_of(link_of_peer(p)) : NULL;
 }
-/* Returns whether the subscription has come over a leaf connection of any server in this cluster. */
 bool leaf_is_sub_from_leaf_node(const struct sub *s);
 static inline struct leaf_nodes *leaf_nodes_of(const struct leaf *f)
 {

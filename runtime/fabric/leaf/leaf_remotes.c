@@ -253,7 +253,7 @@ static void reload_remote(struct leaf_dial *d, const struct leaf_remote *r)
 }
 
 /* The order of an account's remotes decides how MQTT names a hub without a domain (mqtt/leaf/domains.c). */
-static void update_is_further_hub(struct leaf_dial *d, const struct leaf_remote *remotes, size_t at)
+static void update_secondary_hub_flag(struct leaf_dial *d, const struct leaf_remote *remotes, size_t at)
 {
     bool is_further = false;
     for (size_t i = 0; i < at && !remotes[at].hub; i++)
@@ -278,7 +278,7 @@ void leaf_nodes_set(struct leaf_nodes *n, const struct leaf_remote *remotes, siz
         else if (!n->stopped && !r->disabled && r->url_count > 0)
             add_hub(n, r);
         if ((d = dial_of(n, r)) != NULL && !r->disabled)
-            update_is_further_hub(d, remotes, i);
+            update_secondary_hub_flag(d, remotes, i);
         net_tls_context_drop(r->tls);
         net_tls_context_drop(r->proxy_tls);
     }

@@ -77,8 +77,7 @@ bool leaf_rules_may_allow_reply_to_peer(const struct leaf_rules *r, slice subjec
 /* MQTT's own subjects pass an allow list only for a peer that shares the sessions' streams. Returns whether
  * `subject` is one of them, and the user's lists allow neither it nor the API of those streams. */
 bool leaf_rules_hides_mqtt_state(const struct leaf_rules *r, slice subject, bool from_peer);
-/* Returns whether the hub drops the requests or replies of MQTT's forwarding queues. It works on both ends.
- */
+/* Returns whether the hub drops the requests or replies of forwarding queues. Either end may call it. */
 bool leaf_rules_deny_mqtt_forwarding_queues(const struct leaf_rules *r);
 /* Describes the rule that has refused a message, as permissions_rule does. */
 const char *leaf_rules_why(const struct leaf_rules *r, bool from_peer, slice subject, slice queue,

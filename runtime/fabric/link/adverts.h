@@ -21,8 +21,7 @@ struct adverts_key {
     slice origin; /* routes: the cluster of the leaf nodes with this interest; otherwise empty */
 };
 
-/* Sets the key's value to `now`; 0 removes the key. The key is copied. Stores the previous value, or 0, in
- * `*before`. */
+/* Sets the value of the key, which is copied; 0 removes it. `*before` gets the previous value, or 0. */
 void adverts_set(struct adverts *t, const struct adverts_key *key, uint64_t now, uint64_t *before);
 /* Returns the key's value, or 0 if it is absent. */
 uint64_t adverts_get(const struct adverts *t, const struct adverts_key *key);

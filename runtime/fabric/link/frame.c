@@ -10,7 +10,7 @@
 
 /* ---- to a peer ---- */
 
-/* Returns the marks and the queue group names, separated by spaces. The caller frees the text. */
+/* Returns the pseudo queue groups and the real ones, separated by spaces. The caller frees the text. */
 static char *join(struct frame_marks marks, const slice *names, size_t count, size_t *len)
 {
     const size_t referred = marks.referral != NULL ? marks.referral->len : 0;

@@ -86,7 +86,6 @@ void frame_read_free(struct frame_message *f, struct origin *from);
  * on to its leaf nodes what it gets. So the header is dropped if only it makes the message too large. */
 
 struct stamped;
-/* Returns the most bytes that a stamped message may have on a route or gateway. */
 static inline size_t frame_max_stamped_message_size(const struct link *l, bool is_midge)
 {
     const int32_t limit = is_midge ? 0 : link_settings_of(l->params)->max_payload;

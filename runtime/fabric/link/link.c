@@ -1,4 +1,3 @@
-/* Creates and closes a link, and logs for it. */
 #include "fabric/link/link_private.h"
 
 #include "delivery/receivers.h"
@@ -278,7 +277,7 @@ static const struct net_conn_handler handler = {.bytes = link_on_bytes,
                                                 .closed = on_closed,
                                                 .free = on_free};
 
-bool link_is_link_connection(const struct net_conn *conn)
+bool link_owns_connection(const struct net_conn *conn)
 {
     return conn->handler == &handler;
 }

@@ -63,7 +63,7 @@ struct link_params {
     struct log_budget log_budgets[2]; /* It must be the last member, for link_params_copy. */
 };
 
-bool link_is_link_connection(const struct net_conn *);
+bool link_owns_connection(const struct net_conn *);
 
 /* Returns the parameters with new budgets. An assignment would race with the links that use the old ones. */
 static inline struct link_params link_params_copy(const struct link_params *from)
@@ -126,7 +126,7 @@ struct link_kind {
     bool (*admits_to_train)(struct link *l, const struct codec_fabric_msg *m, bool known_subject);
     /* Optional: returns whether the peer may publish to the subject. Without it, the peer may. */
     bool (*may_publish)(struct link *l, slice subject);
-    /* Optional: returns the mark that this link's messages get on gateways (frame.h). */
+    /* Optional: returns the FRAME_VIA tag that this link's messages get on gateways (frame.h). */
     slice (*via)(struct link *l);
     void (*on_pong)(struct link *l); /* or NULL */
     /* Optional: handles a note (link_send_note) of an authenticated peer. It must ignore unknown verbs. */
@@ -172,7 +172,8 @@ struct link {
     struct peer_check *check; /* routes and gateways: authentication in progress (peer_auth.h) */
     struct net_timer auth_timer, ping_timer;
     uint32_t pings_out;
-    uint32_t pongs_owed;          /* Unlike `pings_out`, this count falls by only one with each PONG. */
+    uint32_t pongs_owed; /* The unanswered PINGs. Unlike `pings_out`, this count falls by only one with each
+                            PONG. */
     _Atomic int64_t drained;      /* monotonic ns: when the last PING that the peer has answered was sent */
     atomic_bool wants_ping;       /* link_is_drained has requested a PING. */
     uint32_t header_allowance;    /* bytes of headers that do not count toward max_payload */
@@ -266,7 +267,6 @@ void link_secure(struct link *l, struct net_tls_context *tls, slice first);
  * acceptor then calls link_start_compression before its next protocol line, the dialler after its next one.
  * Returns false if there is no compression, or if the mode is invalid, which closes the link. */
 bool link_negotiate_compression(struct link *l, slice theirs);
-/* Installs the compression layer for both directions. */
 void link_start_compression(struct link *l);
 /* Applies reloaded compression settings. Closes the link if both sides must negotiate again. */
 void link_update_compression(struct link *l, const struct compression *c);

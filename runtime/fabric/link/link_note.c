@@ -1,4 +1,3 @@
-/* Sends and receives notes, the extra protocol lines between midge servers (link.h). */
 #include "fabric/link/link_private.h"
 
 #include "delivery/peer_streams.h"
@@ -42,8 +41,8 @@ void link_join_surveys(struct link *l)
         receivers_add_peer(delivery_of(l), &l->peer);
 }
 
-/* Returns the account that a question names, or NULL, and sets the origin of the peer's messages. */
-static struct account *account_of_query(struct link *l, slice name, struct origin *from)
+/* Returns the account that a peer's note names, or NULL, and sets the origin of the peer's messages. */
+static struct account *account_named_in_note(struct link *l, slice name, struct origin *from)
 {
     if (l->peer.kind == DELIVERY_LEAF)
         return l->kind->account_of_train(l, SLICE_EMPTY, from);
@@ -55,20 +54,20 @@ static struct account *account_of_query(struct link *l, slice name, struct origi
 static void on_survey(struct link *l, slice words)
 {
     struct origin from;
-    struct account *a = account_of_query(l, receivers_account_of_query(words), &from);
+    struct account *a = account_named_in_note(l, receivers_account_of_survey_note(words), &from);
     receivers_on_survey_query(delivery_of(l), &l->peer, &from, a, words);
 }
 
-/* A query about an account that this server does not know gets no reply. */
-static void on_stream_query(struct link *l, slice words)
+/* An ASK note about an account that this server does not know gets no reply. */
+static void on_ask_note(struct link *l, slice words)
 {
     struct origin unused;
     slice name = words;
     (void)link_note_word(&name);
     (void)link_note_word(&name);
-    struct account *a = account_of_query(l, name, &unused);
+    struct account *a = account_named_in_note(l, name, &unused);
     if (a != NULL)
-        peer_streams_on_query(delivery_of(l), &l->peer, a, words);
+        peer_streams_on_ask_note(delivery_of(l), &l->peer, a, words);
 }
 
 slice link_note_word(slice *words)
@@ -97,13 +96,13 @@ void link_on_ok(struct link *l, slice line)
     if (slice_eq_str(verb, "PACE"))
         link_on_pace_note(l, words);
     else if (slice_eq_str(verb, "ASK"))
-        on_stream_query(l, words);
+        on_ask_note(l, words);
     else if (slice_eq_str(verb, "TELL"))
-        peer_streams_on_verdict(delivery_of(l), &l->peer, words);
+        peer_streams_on_tell_note(delivery_of(l), &l->peer, words);
     else if (slice_eq_str(verb, "DENIES"))
-        receivers_on_deny_notice(delivery_of(l), &l->peer);
+        receivers_on_denies_note(delivery_of(l), &l->peer);
     else if (slice_eq_str(verb, "FORGET"))
-        receivers_on_invalidation(delivery_of(l), &l->peer);
+        receivers_on_forget_note(delivery_of(l), &l->peer);
     else if (slice_eq_str(verb, "SURVEY"))
         on_survey(l, words);
     else if (slice_eq_str(verb, "SURVEYED"))

@@ -32,12 +32,10 @@ static inline void link_apply_new_settings(struct link *l)
 
 size_t link_on_bytes(struct net_conn *conn, slice all);
 void link_on_payload_received(struct net_conn *conn);
-/* Frees the message whose payload is incomplete, if there is one. */
 void link_free_incomplete_message(struct link *l);
 
 /* ---- link_note.c ---- */
 
-/* Returns whether `in` begins with a line that may be a note, and whose end has not arrived. */
 bool link_is_partial_note(slice in);
 /* Handles a +OK line, which may carry a note from a midge server. */
 void link_on_ok(struct link *l, slice line);
@@ -47,12 +45,10 @@ void link_on_ok(struct link *l, slice line);
 /* Schedules the first PING. For a `silent` link it schedules the close as a stale connection instead. */
 void link_begin_pinging(struct link *l);
 void link_on_pong(struct link *l);
-/* Begins the check that link_request_liveness_check has requested. */
 void link_begin_liveness_check(struct link *l);
 
 /* ---- link_compress.c ---- */
 
-/* Sets the compression level from the round-trip time. */
 void link_choose_compression(struct link *l, int64_t rtt);
 
 /* ---- link_tls.c ---- */

@@ -1,4 +1,3 @@
-/* Parses what the peer sends, and passes it to the link's kind. */
 #include "fabric/link/link_private.h"
 
 #include "base/must.h"

@@ -1,4 +1,3 @@
-/* Writes messages to the peer. */
 #include "fabric/link/link_private.h"
 
 #include "delivery/train.h"

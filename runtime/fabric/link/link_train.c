@@ -1,4 +1,3 @@
-/* Trains of messages (delivery/train.h) that arrive from another server. */
 #include "fabric/link/link_private.h"
 
 #include "account/permissions.h"
@@ -62,7 +61,8 @@ size_t link_receive_train(struct link *l, struct delivery *d, slice *in)
             !bytes_equal(m->account, account))
             break;
         known = bytes_equal(m->subject, subject);
-    } while ((known || (scope == TRAIN_MANY_SUBJECTS && delivery_train_admits(d, &from, a, m->subject))) &&
+    } while ((known ||
+              (scope == TRAIN_MANY_SUBJECTS && delivery_train_may_add_subject(d, &from, a, m->subject))) &&
              is_admitted(l, a, m, known));
     codec_fabric_messages_taken(&l->parser, (size_t)(end - in->ptr));
     *in = slice_from(*in, (size_t)(end - in->ptr));

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* With fewer other addresses for a host name, one route from each server connects the whole cluster. */
+/* A host name with fewer other addresses needs no extra dials: one route per server connects the cluster. */
 enum { SPLIT_ADDRESSES = 3 };
 
 /* Returns true if the dial is unnecessary, because a route to that server exists already. */

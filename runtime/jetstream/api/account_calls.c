@@ -26,7 +26,8 @@ static void put_usage(const struct js_call *call, struct codec_json_writer *w,
     const struct js_api_sink *sink = &call->api->options.sink;
     struct js_usage used = sink->usage(sink->ctx, a->name, replicas);
     struct catalog_totals t = catalog_account_totals(a, replicas);
-    /* An account's limit without tiers counts the bytes of every replica. */
+    /* Unless an account has a limit per replica count (R1, R3), its limit counts the bytes of every replica.
+     */
     for (uint64_t r = 2; !a->limits.tiered && r <= JS_REPLICAS_MAX; r++) {
         const struct catalog_totals of_tier = catalog_account_totals(a, (int64_t)r);
         t.reserved[STORE_MEMORY] += (r - 1) * of_tier.reserved[STORE_MEMORY];

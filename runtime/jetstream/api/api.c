@@ -50,7 +50,7 @@ static size_t share_of(slice account)
     return hash_bytes(account, 0) % API_SHARES;
 }
 
-size_t js_api_inflight_of(const struct js_api *api, slice account)
+size_t js_api_count_inflight_requests(const struct js_api *api, slice account)
 {
     const atomic_size_t *counts = api->by_account[share_of(account)];
     return counts[0] + counts[1];

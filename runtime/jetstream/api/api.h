@@ -325,7 +325,7 @@ void js_api_batch_abandoned(struct js_api *, slice account, slice stream, slice 
 /* Returns the number of unfinished requests. */
 size_t js_api_inflight(const struct js_api *);
 /* [any thread] Returns about how many unfinished requests the account has. Accounts can share a counter. */
-size_t js_api_inflight_of(const struct js_api *, slice account);
+size_t js_api_count_inflight_requests(const struct js_api *, slice account);
 
 /* ---- backups and restores, which continue after their tasks have been completed ---- */
 

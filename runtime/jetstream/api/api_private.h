@@ -22,8 +22,7 @@ struct js_api {
     size_t inflight;
     size_t tasks;         /* The number of tasks that the unfinished calls have allocated. */
     size_t info_inflight; /* The number of unfinished calls that request names, lists or infos. */
-    /* The unfinished calls by account hash: [0] counts changes, [1] names, lists and infos. Any thread
-     * may read them. */
+    /* The unfinished calls by account hash: [0] counts changes, [1] reads. Any thread may read them. */
     atomic_size_t by_account[API_SHARES][2];
     /* The calls that wait to send their error, oldest first. From `undated` on they have no `due` yet. */
     struct js_call *delayed, *last_delayed, *undated;
@@ -130,7 +129,6 @@ bool call_stream_has_failed(const struct js_call *);
 struct js_task *call_tasks(struct js_call *, enum js_task_kind, size_t count);
 /* Passes the tasks to the sink. The call may have ended when this returns. */
 void call_run(struct js_call *);
-/* Allocates and runs one task that needs no further fields. */
 void call_run_one(struct js_call *, enum js_task_kind);
 /* Works like call_refuse, but of a consumer's replicas only the leader replies. */
 void call_refuse_at_leader(struct js_call *);

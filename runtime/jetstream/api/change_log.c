@@ -19,7 +19,7 @@ struct change {
     const char *action;
     slice account, stream, consumer, requester;
     char detail[64];
-    slice filter; /* the filter of a purge */
+    slice filter;
 };
 
 static void put_text(struct codec_out *out, const char *before, slice text)
@@ -57,8 +57,7 @@ static void put_line(struct codec_out *out, const struct change *c, const struct
     put_text(out, " at server ", who->server);
 }
 
-/* Changes of one kind by one user count as repeats, so that a flood hides neither another kind nor another
- * user. */
+/* The log's rate limit is per user and kind of change, so that a flood hides no other user or kind. */
 static void log_change(const struct js_api *api, const struct change *c, bool is_of_system)
 {
     struct log *log = api->options.change_log;
@@ -150,8 +149,7 @@ void change_log_consumer_reset(const struct js_api *api, const struct js_api_req
     const struct catalog_consumer *consumer = stream != NULL ? catalog_consumer(stream, c.consumer) : NULL;
     if (consumer == NULL || consumer->config.durable_name.len == 0 || !js_reset_read(r->data, &seq, &why))
         return;
-    /* The meta leader logs a reset. A reset also works without a meta leader, and then every server logs it.
-     */
+    /* The meta leader logs a reset. Without a meta leader, every server logs it. */
     if (api->options.clustered && sink->disposition(sink->ctx, JS_SCOPE_META, r->account, c.stream,
                                                     c.consumer, &why) == JS_HANDLE_ELSEWHERE)
         return;

@@ -179,8 +179,7 @@ static bool uses_streams_subject(const struct consumer_config *c, const struct s
     return to.len > 0 && slice_eq(to, consumer_settings_of(c).dead_letter);
 }
 
-/* Copies the request's configuration into *own, and adds the midge.* settings of the `old` metadata and of
- * the stream. Returns false on allocation failure. */
+/* The settings are the midge.* keys of `old` and of the stream. Returns false on allocation failure. */
 static bool copy_config_with_inherited_settings(struct consumer_config *own, struct consumer_config config,
                                                 const struct codec_json_map *old,
                                                 const struct stream_config *stream)
@@ -200,7 +199,7 @@ static bool copy_config_with_inherited_settings(struct consumer_config *own, str
     return copied;
 }
 
-/* Returns whether to mark the consumer with JS_GRANTED_KEY. A repeated create keeps the existing mark. */
+/* Returns whether the consumer's metadata gets JS_GRANTED_KEY. A repeated create keeps the existing key. */
 static bool is_granted(const struct js_call *call, const struct consumer_body *b,
                        const struct catalog_consumer *existing)
 {

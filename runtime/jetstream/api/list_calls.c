@@ -79,8 +79,7 @@ static int by_name(const void *a, const void *b)
     return slice_cmp(((const struct named *)a)->name, ((const struct named *)b)->name);
 }
 
-/* Lists the streams of a subject through the index of subjects. Returns false if so many subjects match that
- * a pass over the sorted streams is better. */
+/* Returns false if so many subjects match that a pass over the sorted streams is better. */
 static bool list_streams_by_subject_index(struct js_call *call, struct page *p,
                                           const struct catalog_account *a, size_t limit)
 {

@@ -17,7 +17,7 @@
 
 #define READS "hardening.check_reads: "
 
-/* After this many steps, the check of a request stops and assumes the worst of what it has not examined. */
+/* After this many steps, the check of a request stops and assumes that unexamined subjects are denied. */
 enum { STEPS_MAX = 1 << 21, STEPS_PER_STREAM = 256 };
 enum { ORIGINS_DEEP = 16 }; /* the longest chain of origins that a search follows */
 /* The time that a member of a cluster may need to learn of a stream whose creation has been confirmed. */
@@ -33,7 +33,7 @@ struct judge {
     /* is_blind: the user may not read the stream's messages. has_output: the stream publishes messages, which
      * could reveal them to that user. renames: the stream changes the subjects of messages. */
     bool is_blind, has_output, renames;
-    slice opened; /* the stored subjects that get a new destination, as a pattern; empty: none */
+    slice opened; /* a pattern of the stored subjects newly republished or renamed, or empty */
     struct stream_config present;
     struct consumer_config consumer; /* the existing consumer that the request names; empty if unknown */
     /* `adds`: the consumer gets a new effect. `adds_outlet`: the effect bypasses the user's connection. */
@@ -56,7 +56,6 @@ enum delivery_capture js_guard_stream_captures(struct delivery_host *h, slice ac
 
 /* ---- origins ---- */
 
-/* Returns the prefix of the origin's API, without a final dot. */
 static slice origin_api_prefix(const struct judge *j, const struct stream_source *o)
 {
     const slice api = o->external.api.len > 0 ? o->external.api : j->call->prefixes[0];
@@ -87,7 +86,7 @@ static bool test_permission_on_api_subjects(const struct judge *j, slice api, co
     return found;
 }
 
-/* Returns whether the user may send any of the API `calls` for a matching stream, in any domain. */
+/* The `calls` count in any domain, and for any stream that matches `stream`. */
 static bool may_call_any_api_for_stream(const struct judge *j, const char *const *calls, slice stream)
 {
     const slice prefixes[] = {SLICE_LIT("$JS.API"), j->call->prefixes[0], j->call->prefixes[1]};
@@ -112,8 +111,7 @@ static bool find_origin(const struct judge *j, const struct stream_source *o, st
            catalog_copy_stream(j->catalog, j->account, o->name, out);
 }
 
-/* Returns whether permission to get messages is enough to mirror or source the origin. A work queue needs
- * more, because the consumer of a mirror or source removes messages from it. */
+/* A work queue needs more than get permission, because a mirror's or source's consumer removes messages. */
 static bool may_copy_with_get_permission(const struct judge *j, const struct stream_source *o)
 {
     struct stream_config origin;
@@ -124,7 +122,7 @@ static bool may_copy_with_get_permission(const struct judge *j, const struct str
 
 /* Returns whether the user may itself read the origin's messages that match the filter. Two of the API calls
  * have their filter in the subject, so permissions can narrow them. */
-static bool may_request_messages(const struct judge *j, const struct stream_source *o, slice filter)
+static bool may_read_origin_messages(const struct judge *j, const struct stream_source *o, slice filter)
 {
     if (may_call(j, o, ".CONSUMER.CREATE.", "", SLICE_EMPTY) ||
         may_call(j, o, ".CONSUMER.CREATE.", ".*", SLICE_EMPTY) ||
@@ -195,7 +193,7 @@ static bool filters_exclude_denied_subjects(const struct holdings *h, slice held
 static bool origin_stores_no_denied_subject(struct holdings, const struct stream_source *);
 
 /* ORIGINS_DEEP bounds the recursion. */
-static bool effect_stores_no_denied_subject(void *holdings, const struct effect *e)
+static bool does_effect_pass_deny_list(void *holdings, const struct effect *e)
 {
     char room[512];
     struct holdings h = *(const struct holdings *)holdings;
@@ -209,7 +207,7 @@ static bool effect_stores_no_denied_subject(void *holdings, const struct effect 
                                   : filters_exclude_denied_subjects(&h, h.within, false);
 }
 
-/* A stream that this server cannot see may hold any subject. */
+/* An origin stream whose configuration this server lacks is assumed to hold any subject. */
 static bool origin_stores_no_denied_subject(struct holdings h, const struct stream_source *o)
 {
     struct judge *j = h.judge;
@@ -225,7 +223,7 @@ static bool origin_stores_no_denied_subject(struct holdings h, const struct stre
         j->misses_stream |= is_local && h.depth <= ORIGINS_DEEP && j->steps <= STEPS_MAX;
         return filters_exclude_denied_subjects(&h, h.within, !stream_kind_is_mqtt(stream_kind_of(o->name)));
     }
-    const bool allowed = stream_for_each_effect(&origin, effect_stores_no_denied_subject, &h);
+    const bool allowed = stream_for_each_effect(&origin, does_effect_pass_deny_list, &h);
     stream_config_free(&origin);
     return allowed;
 }
@@ -258,8 +256,8 @@ static bool check_filter_against_deny_list(struct judge *j, const char *what, sl
                                          1, remedy);
 }
 
-static bool may_consume(struct judge *j, const char *what, const struct consumer_config *c,
-                        const char *remedy)
+static bool may_read_consumer_subjects(struct judge *j, const char *what, const struct consumer_config *c,
+                                       const char *remedy)
 {
     return c->filter_subjects.count == 0
                ? check_filter_against_deny_list(j, what, c->filter_subject, remedy)
@@ -275,7 +273,7 @@ static bool may_mirror_or_source_origin(const struct judge *j, const struct effe
     struct targets_check *c = j->check;
     const struct stream_source *o = e->origin;
     const bool is_exempt = j->administers && c->reads == TARGETS_DEFAULT;
-    if (!may_request_messages(j, o, e->subject) &&
+    if (!may_read_origin_messages(j, o, e->subject) &&
         (!is_exempt ||
          test_permission_on_api_subjects(j, origin_api_prefix(j, o), reads, o->name, has_deny_entry)))
         return targets_refuse(
@@ -366,7 +364,7 @@ static bool may_cause_effect(const struct judge *j, const struct effect *e)
     case EFFECT_CALL:
         /* Where reads are checked, the user must be allowed to request the origin's messages itself. */
         return (is_default &&
-                (c->reads != TARGETS_UNCHECKED || may_request_messages(j, e->origin, SLICE_LIT(">")))) ||
+                (c->reads != TARGETS_UNCHECKED || may_read_origin_messages(j, e->origin, SLICE_LIT(">")))) ||
                targets_may_publish(c, e->setting, e->subject, is_exempt);
     case EFFECT_ANSWER:
         return may_answer(j, e);
@@ -390,15 +388,14 @@ static bool is_new(void *judge, const struct effect *present)
     return ++j->steps <= STEPS_MAX && !effect_includes(present, j->wanted);
 }
 
-/* Returns whether the stream has the effect already. */
 static bool stream_has_effect_already(struct judge *j, const struct effect *e)
 {
     j->wanted = e;
     return !stream_for_each_effect(&j->present, is_new, j) && j->steps <= STEPS_MAX;
 }
 
-/* Returns whether the user may add this effect. The stream may keep capturing or copying what it does
- * already, unless those messages get a new destination or have denied subjects. */
+/* Returns whether the user may add this effect. An existing capture or copy stays allowed, unless its
+ * messages get a new destination or have denied subjects. */
 static bool allows(void *judge, const struct effect *e)
 {
     struct judge *j = judge;
@@ -422,7 +419,7 @@ static bool allows(void *judge, const struct effect *e)
                           READS "a user with deny entries may not store its inboxes");
 }
 
-static bool record_stream_output_effect(void *judge, const struct effect *e)
+static bool record_rename_or_publish_effect(void *judge, const struct effect *e)
 {
     struct judge *j = judge;
     if (e->kind != EFFECT_RENAME && e->kind != EFFECT_PUBLISH && e->kind != EFFECT_DEAD_LETTER)
@@ -446,8 +443,7 @@ static bool reaches_only_connections(struct judge *j, slice subject, bool may_be
             targets_reach_only_clients(j->check, subject));
 }
 
-/* Returns whether the stream or consumer will obey the deny entries in the headers of a get or pull
- * (screen.h). An ack does not show in which domain its consumer is. */
+/* The header is that of a get or pull (screen.h). For +NXT this is false: its domain is unknown. */
 static bool does_stream_obey_deny_header(const struct judge *j)
 {
     return j->catalog != NULL && j->call->kind != TARGETS_CALL_NEXT &&
@@ -469,11 +465,12 @@ static bool do_deny_lists_apply_to_reply(struct judge *j, slice reply)
 /* Returns whether the consumer cannot lose messages that the user is denied. On a Go server or 0.6.0, a
  * consumer sends without checking deny lists (receivers.h). Without explicit acks, a message that the user's
  * connection drops then counts as acknowledged, and the stream removes it. */
-static bool consumer_preserves_denied_messages(struct judge *j, const struct consumer_config *c)
+static bool is_safe_from_denied_msg_loss(struct judge *j, const struct consumer_config *c)
 {
     return c->ack_policy == CONSUMER_ACK_EXPLICIT || j->catalog == NULL ||
            !catalog_stream_removes_acked(j->catalog, j->account, j->call->stream) ||
-           may_consume(j, "consumer without explicit acks would lose withheld messages of", c, NEEDS_FILTER);
+           may_read_consumer_subjects(j, "consumer without explicit acks would lose withheld messages of", c,
+                                      NEEDS_FILTER);
 }
 
 static bool find_consumer(struct judge *j, slice name)
@@ -491,11 +488,11 @@ static bool may_pull(struct judge *j, const struct message *m)
         return true;
     if (!do_deny_lists_apply_to_reply(j, m->reply))
         return does_stream_obey_deny_header(j) && find_consumer(j, j->call->rest)
-                   ? may_consume(j, "pull from", &j->consumer, NEEDS_INBOX)
+                   ? may_read_consumer_subjects(j, "pull from", &j->consumer, NEEDS_INBOX)
                    : check_filter_against_deny_list(j, "pull from", SLICE_EMPTY, NEEDS_INBOX);
     return j->catalog == NULL ||
            !receivers_include_older_server(c->delivery, c->principal->account, m->subject) ||
-           !find_consumer(j, j->call->rest) || consumer_preserves_denied_messages(j, &j->consumer);
+           !find_consumer(j, j->call->rest) || is_safe_from_denied_msg_loss(j, &j->consumer);
 }
 
 /* Returns whether the user may send the call through a service import. */
@@ -559,18 +556,18 @@ static bool may_configure_consumer(struct judge *j, const struct consumer_config
     const bool is_watcher =
         c->ack_policy != CONSUMER_ACK_EXPLICIT && reaches_only_connections(j, c->deliver_subject, false);
     if (!is_watcher && (!exists || j->adds || !consumer_config_same_filters(c, &j->consumer)) &&
-        !may_consume(j, "consumer of", c, NEEDS_FILTER))
+        !may_read_consumer_subjects(j, "consumer of", c, NEEDS_FILTER))
         return false;
     if (!is_watcher && !only_creates && (exists || is_unseen) && (j->adds_outlet || c->sourcing) &&
         !check_filter_against_deny_list(
             j, "update of a consumer of", SLICE_EMPTY,
             "delete the consumer, and send the request with the action \"create\""))
         return false;
-    /* A user who cannot receive on the deliver subject creates the consumer for others. */
+    /* A user who cannot receive on the deliver subject is creating the consumer for other users. */
     return !receivers_has_peer_without_survey_support(j->check->delivery) ||
            !codec_subject_is_valid(c->deliver_subject) ||
            !permissions_receive(p, c->deliver_subject, c->deliver_group) ||
-           consumer_preserves_denied_messages(j, c);
+           is_safe_from_denied_msg_loss(j, c);
 }
 
 /* ---- requests ---- */
@@ -588,7 +585,7 @@ static const struct codec_json_table *const tables[] = {
     [TARGETS_CALL_RESTORE] = &restore_body_table,   [TARGETS_CALL_DIRECT_GET] = &get_request_table};
 static_assert((int)TARGETS_DEAD_LETTER_MAX == CONSUMER_SETTING_TEXT_MAX);
 
-/* Parses the body into *b, which the caller frees. `out`, unless NULL, gets what screen.h needs of it. */
+/* Parses the body into *b, which the caller frees. `out`, unless NULL, gets the fields that screen.c uses. */
 static bool read_body(enum targets_call_kind kind, slice data, union request_body *b,
                       struct targets_reading *out, struct js_failure *why)
 {
@@ -630,7 +627,7 @@ static bool may_restore(const struct judge *j, slice subject)
                               "without a publish list");
     return c->reads != TARGETS_STRICT ||
            (targets_may_read(c, "a backup can capture", SLICE_LIT(">"), true, false) &&
-            (may_request_messages(j, &any, SLICE_LIT(">")) ||
+            (may_read_origin_messages(j, &any, SLICE_LIT(">")) ||
              targets_refuse(
                  c, "request", subject,
                  READS
@@ -654,11 +651,11 @@ static bool may_configure_stream(struct judge *j, struct stream_config *next, sl
                is_same = exists && stream_effects_equal(&j->present, next);
     if (is_same && c->targets != TARGETS_STRICT && c->reads != TARGETS_STRICT)
         return true;
-    /* A backup can bring consumers that deliver to the user. */
+    /* A restore does not count, because a backup's consumers could deliver to the user. */
     j->is_blind = kind != TARGETS_CALL_RESTORE && c->reads == TARGETS_DEFAULT && !j->administers &&
                   !may_call_any_api_for_stream(j, reads, j->call->stream);
-    (void)stream_for_each_effect(next, record_stream_output_effect,
-                                 j); /* record_stream_output_effect always returns true. */
+    (void)stream_for_each_effect(next, record_rename_or_publish_effect,
+                                 j); /* record_rename_or_publish_effect always returns true. */
     if (j->renames && j->opened.len > 0)
         j->opened = SLICE_LIT(">");
     return (kind != TARGETS_CALL_RESTORE || may_restore(j, subject)) &&

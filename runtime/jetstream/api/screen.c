@@ -29,7 +29,7 @@
 /* The most bytes of permissions in the header of a restore request. They are in base64, which has no escapes
  * and so needs none of CLIENT_INFO_ROOM. */
 #define CHECKED_MAX ((size_t)45000)
-#define DENIALS_MAX 1000 /* the bytes of deny entries that a get or a pull for messages carries */
+#define DENIALS_MAX 1000 /* the most bytes of deny entries in the headers of a get or a pull */
 
 static bool all_mapped(struct account *a, slice subject, bool (*fn)(void *ctx, slice subject), void *ctx)
 {
@@ -125,7 +125,6 @@ static slice checked_before(const struct request *r)
     return r->from->from != FROM_CLIENT ? import_checked(r->from, r->m) : SLICE_EMPTY;
 }
 
-/* Returns what request_guard.c has parsed from this request, or NULL. */
 static const struct targets_reading *parsed_request_of(const struct request *r)
 {
     const struct targets_referral *checked = r->delivery->referral;
@@ -206,7 +205,7 @@ static slice read_permissions(slice checked, uint8_t *room)
                : SLICE_EMPTY;
 }
 
-static int restored_deliver_subject_policy(const struct request *r)
+static int deliver_check_level_for_restore(const struct request *r)
 {
     const struct delivery_publisher *p = r->publisher;
     const slice any = SLICE_LIT("*");
@@ -227,7 +226,7 @@ static bool screen_restore(struct request *r)
     uint8_t *room = must_malloc(codec_base64_size(CHECKED_MAX, CODEC_BASE64_STD));
     const slice recorded = checked_before(r), before = read_permissions(recorded, room),
                 own = p == NULL ? SLICE_LIT("{\"publish\":{}}") : permissions_json(p);
-    const int delivers = restored_deliver_subject_policy(r);
+    const int delivers = deliver_check_level_for_restore(r);
     const bool loses_record = contains(before, "{\"delivers\":2,") &&
                               targets_go_to_other_account(account_share(r->account), r->m->subject);
     SCOPED_OUT list = js_format("[{\"delivers\":%d,%.*s%c%.*s", delivers, LOG_SLICE(slice_from(own, 1)),
@@ -257,8 +256,7 @@ bool js_needs_screen(slice subject)
     return call.len > 0 && !slice_starts(call, SLICE_LIT(".DIRECT.GET."));
 }
 
-/* Returns whether a client's pull goes to another server of the cluster or supercluster, and stays in its
- * account. */
+/* The pull must be a client's and stay in its account. The server may be in the cluster or supercluster. */
 static bool is_pull_for_remote_server(const struct request *r)
 {
     const unsigned links = atomic_load_explicit(&r->delivery->host->link_kinds, memory_order_relaxed);
@@ -295,9 +293,9 @@ static void add_deny_entries_header(struct request *r)
     }
 }
 
-/* Adds the publisher's deny entries to a pull's headers, if the pull requests the list of unfinished
- * messages, or messages that the entries may cover. */
-static void add_worker_and_deny_headers_to_pull(struct request *r)
+/* The deny entries are added if the pull requests the list of unfinished messages, or messages that the
+ * entries may cover. */
+static void add_client_and_deny_headers(struct request *r)
 {
     const struct delivery_publisher *p = r->publisher;
     const struct imports *imports = r->delivery->host->imports;
@@ -305,7 +303,8 @@ static void add_worker_and_deny_headers_to_pull(struct request *r)
     slice level;
     if (is_pull_for_remote_server(r) && codec_headers_value_is_valid(imports->server_name))
         mark(r, UNFINISHED_WORKER_HEADER,
-             unfinished_worker_text(worker, r->from->client->cid, imports->server_name, imports->server_id));
+             format_pull_client_header(worker, r->from->client->cid, imports->server_name,
+                                       imports->server_id));
     if (!permissions_have_subscribe_deny(p->permissions))
         return;
     const bool has_data = permissions_deny_application_subjects(p->permissions),
@@ -328,7 +327,7 @@ static void add_deny_headers_to_get(struct request *r)
         add_deny_entries_header(r);
 }
 
-/* Adds headers with the publisher's permissions to the request. Returns false if it must be dropped. */
+/* Returns false if the request must be dropped. */
 static bool add_permission_headers_to_request(struct request *r)
 {
 #define IS(name) slice_starts(r->call, SLICE_LIT(name))
@@ -337,7 +336,7 @@ static bool add_permission_headers_to_request(struct request *r)
     if ((pulls || creates) && permissions_have_grants(r->publisher->permissions))
         mark(r, GRANTS_HEADER, SLICE_LIT("true"));
     if (pulls)
-        add_worker_and_deny_headers_to_pull(r);
+        add_client_and_deny_headers(r);
     else if (creates || IS(".STREAM.CREATE.") || IS(".STREAM.UPDATE."))
         screen_settings(r, creates ? TARGETS_CALL_CONSUMER : TARGETS_CALL_CREATE);
     else if (r->publisher->hides_stored && (IS(".DIRECT.GET.") || IS(".STREAM.MSG.GET.")))

@@ -24,8 +24,7 @@ struct announcements {
 void announcements_note(struct announcements *, slice body, int64_t now);
 /* Returns whether a server has announced that it brings this stream. */
 bool announcements_have_stream(const struct announcements *, slice account, slice stream, int64_t now);
-/* Returns whether a server has announced this stream and has then fallen silent. `is_silent` gets the
- * server's ID. */
+/* `is_silent` gets the ID of a server that has announced the stream. */
 bool announcements_is_stream_on_silent_server(const struct announcements *, slice account, slice stream,
                                               bool (*is_silent)(void *ctx, slice id), void *ctx);
 /* Returns whether the server of that name has an unexpired announcement. */

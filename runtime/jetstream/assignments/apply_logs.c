@@ -108,8 +108,7 @@ static enum store_rc apply_to_stream(const struct pass *p, const struct asset_st
     return rc;
 }
 
-/* Only a server can apply the log of a tiered stream. Returns false with a message if one has entries left.
- */
+/* Only a running server can apply a tiered stream's log. Returns false with a message if entries are left. */
 static bool check_tiered_logs_are_applied(struct store_change *c, struct meta_engine *table)
 {
     for (struct meta_walk w = {.table = table}; meta_walk_next(&w);) {

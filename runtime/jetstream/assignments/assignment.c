@@ -381,8 +381,8 @@ void meta_snapshot_stream(struct meta_snapshot *s, const struct stream_assignmen
     codec_json_raw(&s->w, a->stream);
     put_group(&s->w, &a->group, a->has_group);
     codec_json_put_string(&s->w, "sync", a->sync);
-    /* The server that receives the backup may know the stream only from this snapshot, and must wait for it.
-     */
+    /* The server that receives the backup may know the stream only from this snapshot, and must wait for the
+     * backup. */
     if (a->restore_state.len > 0 || a->had_restore_state) {
         codec_json_key(&s->w, SLICE_LIT("midge_restore"));
         codec_json_raw(&s->w, SLICE_LIT("true"));
@@ -543,7 +543,7 @@ bool meta_snapshot_read(slice block, const struct meta_snapshot_reader *to, stru
     return ok;
 }
 
-/* A mirror or source finds its own position, and a memory consumer is meant to forget its state. */
+/* A mirror or source finds its own position, and a memory consumer may lose its state, so neither waits. */
 slice consumer_assignment_state_after_loss(const struct consumer_assignment *a,
                                            const struct stream_config *stream)
 {

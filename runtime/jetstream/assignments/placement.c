@@ -169,7 +169,6 @@ static uint64_t room_of(const struct placement_member *m, enum store_kind storag
     return most > 0 && (uint64_t)most > used ? (uint64_t)most - used : 0;
 }
 
-/* Returns whether the server has room for the stream's reservation beside those of its other streams. */
 static bool has_room_for_stream_reservation(const struct placement_member *m, const struct stream_config *c)
 {
     bool memory = c->storage == STORE_MEMORY;

@@ -192,7 +192,7 @@ bool account_usage_must_pause_writes(const struct account_usage *u, unsigned tie
                    began = bytes_of(&u->round_began_with[counted][kind]),
                    in_flight = bytes_of(&u->in_flight[kind]),
                    now = usage_sum(bytes_on_all_replicas(u, counted, kind), in_flight);
-    /* Each server may always grow by an equal part of limit / USAGE_PARTS. */
+    /* Each server may always add limit / USAGE_PARTS bytes, divided by the number of writing servers. */
     if (now <= began || now - began < limit / USAGE_PARTS / (is_alone ? 1 : writers))
         return false;
     const uint64_t used = cluster_wide_usage(u, counted, kind), grown = now - began;

@@ -33,7 +33,7 @@ struct account_usage {
     atomic_uint writers;
     /* The bytes that this server's leaders have proposed and not yet stored, on all replicas. */
     _Atomic int64_t in_flight[USAGE_KINDS];
-    /* delivery_host.catalog_changes + 1 when this server was last seen to lead all streams, or 0. */
+    /* delivery_host.catalog_changes + 1 when this server last led all the account's streams, or 0. */
     _Atomic uint64_t alone_at;
     atomic_bool has_paused; /* A stream has paused until the next round of usage reports. */
     atomic_bool tiered;
@@ -78,7 +78,7 @@ bool account_usage_allows_replica_change(const struct account_usage *, unsigned 
  * A publish does not wait for the other servers' usage. So that they cannot each fill what is left of a
  * limit, a server adds only its share of that in one round of reports. */
 
-/* A stream reports a change of limit / USAGE_PARTS at once. So much growth is allowed between reports. */
+/* A stream reports at once when it has changed by limit / USAGE_PARTS, the growth allowed between reports. */
 enum { USAGE_PARTS = 64 };
 
 /* [API loop] Begins a round of usage reports, in which `writers` servers may add to the usage. */

@@ -15,10 +15,9 @@ uint32_t catalog_find_capturing_stream(struct catalog *, slice account, slice su
 /* Returns whether an account's stream that sends PubAcks has a subject that does not begin with "$". */
 bool catalog_has_capturing_streams(struct catalog *, slice account);
 
-/* Returns whether a stream of the account stores a subject of the pattern. A stream that records every inbox
- * does not count: one on ">", or one with a leading wildcard if the pattern begins with an underscore. */
+/* Returns whether a stream of the account stores a subject of the pattern. Streams that capture all inboxes
+ * do not count: those on ">", and those with a leading wildcard if the pattern begins with an underscore. */
 bool catalog_would_capture_replies(struct catalog *, slice account, slice pattern);
-/* Returns whether any stream of the account stores the subject. */
 bool catalog_stores_subject(struct catalog *, slice account, slice subject);
 
 /* These count the stored streams that have not opened yet, whose subjects the catalog may lack. */
@@ -36,7 +35,6 @@ bool catalog_copy_stream(struct catalog *, slice account, slice stream, struct s
 bool catalog_copy_consumer(struct catalog *, slice account, slice stream, slice consumer,
                            struct consumer_config *out);
 
-/* Returns whether the stream exists and has work queue or interest retention. */
 bool catalog_stream_removes_acked(struct catalog *, slice account, slice stream);
 
 #endif

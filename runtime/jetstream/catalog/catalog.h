@@ -116,7 +116,6 @@ void js_meta_limit(struct catalog *, const struct js_server_limits *, int64_t ma
 
 /* Returns the account, or NULL if it has no JetStream. */
 struct catalog_account *catalog_account(const struct catalog *, slice name);
-/* Adds an account or replaces its limits. */
 void catalog_account_set(struct catalog *, slice name, const struct catalog_limits *);
 /* Removes and frees an account with its streams, if it exists. */
 void catalog_account_drop(struct catalog *, slice name);

@@ -87,7 +87,7 @@ bool catalog_check_filters(const struct catalog_stream *s, slice name, const str
     return ok;
 }
 
-/* Checks max_consumers. It counts one by one only if the total reaches the limit, or with `counts_all`. */
+/* Checks max_consumers. Without `counts_all`, only the consumers that clients have created count. */
 static bool check_max_consumers(const struct catalog_stream *s, int64_t max_consumers, bool counts_all,
                                 struct js_failure *f)
 {
@@ -137,7 +137,7 @@ bool catalog_check_restored_consumer(const struct catalog_stream *s, const struc
                                      struct js_failure *f)
 {
     int64_t of_stream = s->config.max_consumers > 0 ? INT64_MAX : 0;
-    /* A client can edit a backup, so all its consumers count. */
+    /* A client can edit a backup, so every restored consumer counts toward the limit. */
     if (!check_max_consumers(s, of_stream, true, f))
         return false;
     return c->direct || c->sourcing || check_count_and_policies(s, c, of_stream, f);

@@ -13,10 +13,10 @@ struct catalog {
      * changes a map of names, an account's `subject_owners`, or a configuration. */
     pthread_mutex_t lock;
     struct catalog_options options;
-    struct names accounts;     /* name -> struct catalog_account */
-    uint64_t serials;          /* the last serial or revision that was issued */
-    uint64_t reserved[2];      /* bytes that all accounts have reserved, indexed by enum store_kind */
-    atomic_size_t unrecovered; /* see catalog_adjust_unrecovered_streams */
+    struct names accounts; /* name -> struct catalog_account */
+    uint64_t serials;      /* the last serial or revision that was issued */
+    uint64_t reserved[2];  /* bytes that all accounts have reserved, indexed by enum store_kind */
+    atomic_size_t unrecovered;
 };
 
 static inline struct catalog_stream *stream_at(const struct catalog_account *a, size_t i)
@@ -52,7 +52,7 @@ bool catalog_check_consumer_size(const struct consumer_config *old, const struct
 /* Checks a new consumer against max_consumers and the rules of work queues. */
 bool catalog_check_new_consumer(const struct catalog_stream *, slice name, const struct consumer_config *,
                                 struct js_failure *);
-/* Applies to a restored consumer those checks of catalog_check_new_consumer that stay true after updates. */
+/* Runs on a restored consumer those checks of catalog_check_new_consumer that no update can invalidate. */
 bool catalog_check_restored_consumer(const struct catalog_stream *, const struct consumer_config *,
                                      struct js_failure *);
 /* Checks that the consumer's filters overlap no other consumer's, if the stream is a work queue. */
@@ -63,8 +63,7 @@ bool catalog_check_filters(const struct catalog_stream *, slice name, const stru
 bool catalog_check_dead_letter(const struct catalog_stream *, const struct consumer_config *,
                                struct js_failure *);
 
-/* Returns whether the consumer is offline because its files could not be read. It then counts toward no
- * limit, so that it can be created again. */
+/* An unreadable consumer is offline and counts toward no limit, so that it can be created again. */
 static inline bool catalog_consumer_is_unreadable(const struct catalog_consumer *c)
 {
     return c->offline != NULL && strcmp(c->offline, CONSUMER_UNREADABLE_TEXT) == 0;

@@ -37,8 +37,7 @@ struct stream_rules catalog_stream_validation_rules(const struct catalog_account
 
 /* ------------------------------------------------------------------------------------------ rules */
 
-/* Validates the filter of a mirror. The Go server runs this check late, and reports its error as a failure to
- * create the stream. */
+/* The Go server runs this check late, and reports its error as a failure to create the stream. */
 static bool check_mirror_filter(const struct stream_config *c, struct js_failure *f)
 {
     const slice filter = c->mirror.filter_subject;
@@ -134,7 +133,6 @@ static void index_stream(struct catalog_stream *s)
         atomic_fetch_add(changes, 1);
 }
 
-/* Adds the stream and its configuration to the catalog. */
 static void enter(struct catalog_account *a, struct catalog_stream *s, const struct stream_config *c)
 {
     s->account = a;

@@ -23,7 +23,6 @@ struct subject_owners {
     size_t cap;
 };
 
-/* Adds an owner's subjects. */
 void subject_owners_add(struct subject_owners *, const struct codec_json_strings *subjects,
                         const void *owner);
 /* Removes all subjects of the owner. */

@@ -134,7 +134,7 @@ static const char *read_expire_after(slice value, struct consumer_settings *s)
     return NULL;
 }
 
-/* Takes the first duration off a list, and returns it. Returns -1 if it is not valid. */
+/* Takes the first duration off the list. Returns -1 if it is not valid. */
 static int64_t parse_next_duration(slice *list)
 {
     size_t from = 0, end = 0;

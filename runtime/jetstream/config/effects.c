@@ -24,7 +24,7 @@ static slice or_all(slice pattern)
     return pattern.len > 0 ? pattern : ALL;
 }
 
-/* Reports the effect, with the subject `before` + `name` + `after`. `before` may end in a dot. */
+/* The subject is `before` + `name` + `after`. `before` may end in a dot. */
 static bool emit_effect_on_joined_subject(const struct lister *l, struct effect e, slice before, slice name,
                                           const char *after)
 {
@@ -46,8 +46,8 @@ static bool has_text(slice token, const char *text)
     return memmem(token.ptr, token.len, text, strlen(text)) != NULL;
 }
 
-/* Lists the effect, with a pattern for every subject that the transform's destination can become. A reference
- * or function gives one token, except for those that split or slice (interest/transform.h). */
+/* The effect's pattern covers every subject that the transform's destination can become. A reference or
+ * function gives one token, except for those that split or slice (interest/transform.h). */
 static bool emit_effect_on_transform_dest(const struct lister *l, struct effect e, slice dest)
 {
     char text[EFFECT_SUBJECT_MAX];
@@ -131,7 +131,7 @@ static bool emit_origin_effects(const struct lister *l, const struct stream_conf
            emit_origin_read_effects(l, c, o) && (listen.subject.len == 0 || list(l, listen));
 }
 
-/* Lists a mirror's effects. Validation makes a local mirror inherit its origin's allow_direct. */
+/* Validation makes a local mirror inherit its origin's allow_direct. */
 static bool emit_mirror_effects(const struct lister *l, const struct stream_config *c)
 {
     const struct effect answer = {
@@ -254,7 +254,7 @@ bool stream_effects_equal(const struct stream_config *a, const struct stream_con
            slice_eq(codec_out_slice(&x), codec_out_slice(&y));
 }
 
-static bool effect_does_not_cover(void *wanted, const struct effect *e)
+static bool differs_from_wanted_effect(void *wanted, const struct effect *e)
 {
     const struct effect *w = wanted;
     return e->kind != w->kind || !codec_subject_matches(e->subject, w->subject);
@@ -262,12 +262,12 @@ static bool effect_does_not_cover(void *wanted, const struct effect *e)
 
 bool stream_has_effect(const struct stream_config *c, enum effect_kind kind, slice subject)
 {
-    return !stream_for_each_effect(c, effect_does_not_cover,
+    return !stream_for_each_effect(c, differs_from_wanted_effect,
                                    &(struct effect){.kind = kind, .subject = subject});
 }
 
 bool consumer_has_effect(const struct consumer_config *c, enum effect_kind kind, slice subject)
 {
-    return !consumer_for_each_effect(c, effect_does_not_cover,
+    return !consumer_for_each_effect(c, differs_from_wanted_effect,
                                      &(struct effect){.kind = kind, .subject = subject});
 }

@@ -23,7 +23,7 @@ enum effect_kind {
     EFFECT_PUBLISH,     /* The stream publishes messages on the subject. */
     EFFECT_DELIVER,     /* A consumer delivers to the subject, for subscribers in `queue`. */
     EFFECT_DEAD_LETTER, /* A consumer publishes dead letters on the subject; api/screen.h authorizes that. */
-    EFFECT_KEY,         /* A consumer orders by a header, whose values its info shows. It has no subject. */
+    EFFECT_KEY,         /* A consumer orders by a header, and its info reveals that header's values. */
 };
 
 /* The slices are valid during the call that gets the effect. */

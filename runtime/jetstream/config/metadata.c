@@ -154,8 +154,8 @@ const struct codec_json_pair *js_metadata_next_omitted(const struct codec_json_m
     return NULL;
 }
 
-/* Returns whether a key of `old` is kept although the update omits it. The key that marks an ongoing recovery
- * from a tier always is, because an application's update must not end that recovery. */
+/* Returns whether a key of `old` is kept although the update omits it. The key of an ongoing recovery from a
+ * tier is always kept, because an application's update must not end that recovery. */
 static bool key_survives_update(const struct codec_json_map *request, const struct codec_json_map *old,
                                 slice key)
 {

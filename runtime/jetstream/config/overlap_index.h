@@ -18,7 +18,6 @@ struct overlap_index {
     size_t count;
 };
 
-/* Builds the index over the list. */
 void overlap_index_init(struct overlap_index *, const slice *subjects, size_t count);
 void overlap_index_free(struct overlap_index *);
 

@@ -14,7 +14,7 @@
 /* The metadata key by which a mirror or source moves the start of its durable consumer, which an update
  * cannot change. The value is a sequence, or "t" and a time in ns. */
 #define RESTART_KEY "_nats.restart_at"
-/* A source sends its origin a marker under this key when it sees that the origin was rolled back without a
+/* A sourcing stream sets this key on its consumer when it sees that the origin was rolled back without a
  * restart of the origin's server (stream/runs.h). */
 #define MARK_KEY "_nats.mark"
 /* A mirror that has stopped sets this key on its probe consumer, so that the origin stops waiting for it. */

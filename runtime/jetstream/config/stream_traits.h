@@ -33,7 +33,7 @@ struct stream_traits {
     bool must_sync;
     /* The stream has its own quota and may exceed it, so that devices can log in and drain a full store. */
     bool has_own_quota;
-    /* The stream's push consumers belong to devices, so a backlog without a reader is no problem. */
+    /* The stream's push consumers belong to devices, so undelivered messages without a reader are normal. */
     bool has_offline_readers;
 };
 

@@ -232,7 +232,7 @@ void consumer_ack(struct consumer *c, const struct consumer_request *r, int64_t 
     if (!consumer_takes_acks(&c->config) || !codec_ack_reply_read(r->subject, &to) || to.stream_seq == 0)
         return;
     const struct codec_ack ack = codec_ack_read(r->data);
-    /* A progress ack for a finished message does not count as activity: the worker may be stuck on it. */
+    /* A progress ack for a finished message does not count as activity: the client may be stuck on it. */
     if (ack.kind != CODEC_ACK_PROGRESS || awaits_ack(c, to.stream_seq) != NULL)
         used(c, now);
     if (is_ignored(c, &to, ack.kind)) {

@@ -241,8 +241,7 @@ bool start_again(struct consumer *c, uint64_t at, uint64_t lasts_through, int64_
     return written;
 }
 
-/* Rebuilds the list of each subject's last message, without the messages removed since. Returns the highest
- * sequence that the list covers, or 0 if the consumer has no such list. */
+/* Leaves out the messages removed since. Returns the last sequence covered, or 0 if there is no list. */
 static uint64_t relist_last_per_subject(struct consumer *c, int64_t now)
 {
     struct store_state st;
@@ -299,7 +298,7 @@ static enum store_rc read_requested_restart_sequence(const struct consumer *c, u
 
 /* A mirror may restart anywhere. A source may only go back to before its configured start, and in an interest
  * stream only if it has not advanced, since messages that it has copied may still be stored. */
-static bool may_source_restart_at_sequence(const struct consumer *c, uint64_t seq)
+static bool may_sourcing_consumer_restart_at(const struct consumer *c, uint64_t seq)
 {
     const struct consumer_config *k = &c->config;
     if (js_metadata_get(&k->metadata, "_nats.mirror.stream").len > 0)
@@ -318,6 +317,6 @@ bool consumer_reset_for_source_reconnect(struct consumer *c, int64_t now, struct
                             store_rc_text(rc == STORE_AGAIN ? STORE_UNAVAILABLE : rc));
     c->was_attached = true;
     c->attached_epoch = stream_epoch_fingerprint(c);
-    return reset_consumer_to_sequence(c, seq > 0 && may_source_restart_at_sequence(c, seq) ? seq : 0, now,
+    return reset_consumer_to_sequence(c, seq > 0 && may_sourcing_consumer_restart_at(c, seq) ? seq : 0, now,
                                       &seq, f);
 }

@@ -158,8 +158,7 @@ bool remark(struct consumer *c, struct remark r, int64_t now)
 uint64_t stored_cursor(const struct consumer *c)
 {
     uint64_t next = state_of(c)->delivered.stream + 1, passed = remark_on(c, REMARK_PASSED, REMARK_ONLY).a;
-    /* consumer_reset_for_source_reconnect can move the consumer of a mirror or source to before its
-     * configured start. */
+    /* A reconnecting mirror or source can move its consumer to before the configured start. */
     bool went_back = c->config.sourcing && (next > 1 || passed > 0);
     if (next < c->config.opt_start_seq && !went_back) /* A power cut has lost the consumer's state. */
         next = c->config.opt_start_seq;

@@ -237,7 +237,6 @@ void consumer_removed_unknown(struct consumer *, int64_t now);
 /* Reports that the stream's replica now has all that was acknowledged before the consumer was created. The
  * consumer chooses its start again, unless a client has seen its info or a delivery. */
 void consumer_stream_caught_up(struct consumer *, int64_t now);
-/* Reports that the replica is current, with the ticket that sink->check_replica was given. */
 void consumer_on_replica_current(struct consumer *, int64_t ticket);
 /* Reports that the stream lost its last messages, and now ends at sequence `last`. */
 void consumer_rewound(struct consumer *, uint64_t last, int64_t now);
@@ -326,8 +325,8 @@ bool consumer_reset(struct consumer *, uint64_t seq, int64_t now, uint64_t *at, 
 /* Resets the durable consumer of a mirror or source that reconnects. Delivery resumes after the ack floor, or
  * at the start that RESTART_KEY names. The result is that of consumer_reset. */
 bool consumer_reset_for_source_reconnect(struct consumer *, int64_t now, struct js_failure *);
-/* Returns true if a tier has to download something before consumer_reset can compare `seq` with the start
- * time. The consumer then asks for a turn after the download has ended or stalled. */
+/* Returns true if a tier has to download messages before consumer_reset can compare `seq` with the start
+ * time. The consumer then requests a turn after the download has ended or stalled. */
 bool consumer_reset_waits(struct consumer *, uint64_t seq);
 bool consumer_has_pinned_client(const struct consumer *);
 /* Releases the pin of the pinned client, if there is one. */

@@ -69,8 +69,8 @@ struct request {
     bool has_id;
     uint8_t id[PIN_ID]; /* its pin id; zeroed if that had the wrong length */
     slice group;        /* like `reply`, points into `text` */
-    slice denied;       /* the deny entries of the request's worker, each followed by a space */
-    bool is_checked;    /* The worker's connection is on this server, and applies the deny entries itself. */
+    slice denied;       /* the deny entries of the pull's client, each followed by a space */
+    bool is_checked; /* The pull's client is on this server, and its connection applies the deny entries. */
     slice reply;
     uint8_t text[];
 };
@@ -122,15 +122,15 @@ struct flow {
     bool queued;       /* the last reply has waited in a queue, so probes decide about the window */
     int64_t byte_cost; /* ns that a byte took in the latest probe; 0: unknown */
     struct flow_probe probe;
-    bool awaits_pause; /* TIMER_HEARTBEAT is set to the end of a burst, which comes before the heartbeat. */
-    uint64_t replies;  /* The number of requests that the reader has replied to. */
+    bool awaits_pause; /* TIMER_HEARTBEAT is set to ACK_DELAY, which is before the next heartbeat. */
+    uint64_t replies;  /* The number of flow control requests that got a reply. */
     int64_t report_at; /* The earliest time for the next push_heartbeat_to_mirror. */
 };
 
 /* Records which connection got each delivery. A `worker` value is the connection's ID, with an index into
  * `servers` in the top byte. It is 0 if the connection is unknown. */
 struct workers {
-    /* From message `first` on, first deliveries went to `worker`. The ranges are sorted by `first`. */
+    /* From message `first` on, first deliveries went to the client `worker`. Ranges are sorted by `first`. */
     struct worker_range {
         uint64_t first, worker;
     } *ranges;
@@ -148,10 +148,10 @@ struct workers {
 /* The messages that a limit of the stream has removed before this leader had finished them (missed.c). */
 struct missed {
     uint64_t count;
-    uint64_t without_letter; /* the count of all such removals, if the consumer has dead letters */
+    uint64_t without_letter; /* all such removals, if the consumer is configured for dead letters */
     uint64_t through;        /* The removals at the stream's front are counted up to this sequence. */
-    int64_t lost_at;   /* when a limit last removed a message that no worker could still finish; 0: never */
-    int64_t log_at[2]; /* The earliest times of the next notice and the next warning. */
+    int64_t lost_at;   /* when a limit last removed a message that no client could still ack; 0: never */
+    int64_t log_at[2]; /* The earliest times to log the next notice and next warning. */
 };
 
 struct consumer {
@@ -162,8 +162,8 @@ struct consumer {
     const struct consumer_state *state; /* The state inside `store`. */
     struct consumer_config config;
     struct consumer_settings settings; /* The midge settings, parsed from `config`. */
-    bool has_granted_pulls; /* A user with grants has pulled, so acks are marked (account/grants.h). */
-    bool is_granted; /* `config` has JS_GRANTED_KEY, so ack subjects get the mark of account/grants.h. */
+    bool has_granted_pulls; /* A user with grants has pulled, so acks are checked (account/grants.h). */
+    bool is_granted;        /* `config` has JS_GRANTED_KEY, so servers must check acks (account/grants.h). */
     int64_t created;
     bool is_new; /* no info has been written yet; `begun` is the starting position */
     struct consumer_position begun;
@@ -216,8 +216,7 @@ struct consumer {
     int64_t
         no_redrive_since; /* the wall time at which a redrive last deleted a letter, or this leader began */
     struct missed missed;
-    /* The last result of consumer_oldest_unacked_timestamp: a message, its timestamp, and `next` at that
-     * time. */
+    /* The last result of consumer_oldest_unacked_timestamp: a message, its timestamp, and `next` then. */
     struct {
         uint64_t seq, next;
         int64_t ts;
@@ -230,7 +229,7 @@ struct consumer {
     uint64_t
         called_through; /* expire.c has made its last check of the pending messages up to this sequence */
     struct codec_out original; /* the restored headers of the last redriven message */
-    int64_t inherits_until;    /* Until then, dead-letter failures count as inherited. */
+    int64_t inherits_until;    /* Until then, dead-letter failures predate this leader. */
     bool unread;               /* no client has used the consumer since its backlog was reported */
     bool *is_calm; /* The owner's flag that lets scans for problems skip this consumer, or NULL. */
 
@@ -242,8 +241,8 @@ struct consumer {
     struct flow flow;
     uint64_t attached_epoch; /* stream_epoch_fingerprint at the engine's creation or last
                                 consumer_reset_for_source_reconnect */
-    bool was_attached;       /* consumer_reset_for_source_reconnect has run on this engine. */
-    int64_t bound_at;        /* when `bound` has last changed */
+    bool was_attached;
+    int64_t bound_at; /* when `bound` has last changed */
     bool bound;
     bool blocked;              /* a delivery met backpressure, and consumer_resume has not been called */
     int64_t last_delivery;     /* STORE_TIME_NONE: none yet */
@@ -329,9 +328,8 @@ static inline bool awaits_reset(const struct consumer *c)
 {
     return remarked(c, REMARK_LOST)->count > 0;
 }
-/* Returns the number of messages that have expired without a delivery, and await their dead letters. */
 size_t dead_letters_count_never_delivered(const struct consumer *);
-/* Messages that have expired undelivered do not count, so that expiry takes no capacity from the workers. */
+/* Messages that have expired undelivered do not count, so that expiry takes no capacity from the clients. */
 static inline bool is_at_ack_limit(const struct consumer *c)
 {
     int64_t most = c->config.max_ack_pending;
@@ -503,8 +501,8 @@ bool order_building(const struct consumer *);
 void order_delivered(struct consumer *, const struct candidate *, int64_t now);
 /* Removes a message that is no longer pending from the index. c->order must exist. */
 void order_forget(struct consumer *, uint64_t seq);
-/* Returns true if a message that has left the stream stays pending, because a worker still has it and its key
- * must stay blocked. */
+/* Returns true if a message that has left the stream stays pending, because a client still processes it and
+ * its ordering key must stay blocked. */
 bool order_keep_removed_message_pending(struct consumer *, uint64_t seq, int64_t now);
 void order_free(struct consumer *);
 /* Returns whether waiting messages have used up the look-ahead. */
@@ -539,13 +537,13 @@ struct redriven {
 };
 void redriven_open(struct consumer *);
 void redriven_free(struct consumer *);
-/* Fills `unseen` with all messages that have the mark CONSUMER_HELD. */
+/* Fills `unseen` with all pending messages in the state CONSUMER_HELD. */
 void redriven_list_held(struct consumer *);
 /* Reports that a message was acknowledged or has a new dead letter, so that the dead letter which was kept
  * for it can be deleted. */
 void redriven_finished(struct consumer *, uint64_t seq, int64_t now);
 /* Handles the stream's removal of a redriven message. Its dead letter is then kept for good, unless
- * `may_finish` says that a worker has the message and may still acknowledge it. */
+ * `may_finish` says that a client has the message and may still acknowledge it. */
 void redriven_removed(struct consumer *, uint64_t seq, bool may_finish, int64_t now);
 /* Records an ack of a message that may already have a dead letter, so that a redrive skips that letter. `ts`
  * is the message's timestamp. */
@@ -587,22 +585,20 @@ void warnings_write(struct codec_json_writer *, const struct consumer *);
 void missed_count_removed_message(struct consumer *, uint64_t seq, int64_t now);
 /* Counts the unfinished messages before the stream's first one as missed. Call it before skipping them. */
 void missed_count_before_first_sequence(struct consumer *, int64_t now);
-/* Counts as missed the messages that may have expired while the consumer had no leader. */
 void missed_count_expired_while_leaderless(struct consumer *, int64_t now);
 
 /* ---- workers.c: which connection has a message ---- */
-uint64_t worker_of_request(struct consumer *, const struct consumer_request *);
+uint64_t client_id_of_pull_request(struct consumer *, const struct consumer_request *);
 void workers_record_delivery_slow_path(struct consumer *, uint64_t seq, bool is_in_order, uint64_t worker);
-/* Records the worker of a delivery. `is_in_order` says that it is the first delivery of the cursor's message.
- */
+/* `worker` is the receiving client. `is_in_order` says that this is the cursor's first delivery. */
 static inline void workers_record_delivery(struct consumer *c, uint64_t seq, bool is_in_order,
                                            uint64_t worker)
 {
     if (!is_in_order || worker != c->workers.last.worker || seq < c->workers.last.first)
         workers_record_delivery_slow_path(c, seq, is_in_order, worker);
 }
-/* Writes the JSON member `worker` for a pending message, if this leader knows its worker. With the sequence 0
- * it writes `last_worker`, the worker that most recently got a new message. */
+/* Writes the JSON member `worker` for a pending message, if this leader knows which client has it. With the
+ * sequence 0 it writes `last_worker`, the client that most recently got a new message. */
 void workers_write_json_for_message(struct codec_json_writer *, const struct consumer *, uint64_t seq);
 /* Records that deny lists keep the message from every receiver. The message is pending or is the next one.
  * `r` is the last pull that it was offered to, or NULL. */
@@ -610,12 +606,11 @@ void workers_record_denied_delivery(struct consumer *, const struct store_msg *,
 bool is_withheld_by_deny_list(const struct consumer *, uint64_t seq);
 /* Records that a pending message is delayed because its ack wait has expired, and not because of a NAK. */
 void workers_record_ack_timeout(struct consumer *, uint64_t seq);
-/* Returns the oldest message whose ack wait has run out without any reply of its worker, and that was not
+/* Returns the oldest message whose ack wait has run out without any reply of its client, and that was not
  * delivered again since. Returns 0 if there is none among the oldest pending messages. */
 uint64_t oldest_message_past_ack_wait(const struct consumer *);
-/* Returns the entry of the pull's deny list that covers the subject, or an empty slice. */
 slice deny_entry_of(const struct request *, slice subject);
-/* Forgets all deliveries. The workers of waiting pull requests stay valid. */
+/* Forgets all deliveries. The client IDs of waiting pull requests stay valid. */
 void workers_reset(struct consumer *);
 void workers_free(struct consumer *);
 
@@ -761,21 +756,20 @@ bool window_is_full(const struct consumer *);
 void begin_flow_control(struct consumer *);
 /* Counts delivered bytes, and sends a flow control request when one is due. */
 void count_flow(struct consumer *, size_t size, int64_t now);
-/* Sets the heartbeat's timer after a delivery. */
 void push_delay_heartbeat(struct consumer *, int64_t now);
 /* Sends a push consumer's idle heartbeat and schedules the next. */
 void push_heartbeat(struct consumer *, int64_t now);
 /* Returns true, and makes its mirror or source attach again, if the consumer takes no acks although an update
  * has given the stream interest retention. The consumer then keeps the messages for its successor. */
 bool push_force_reattach(struct consumer *);
-/* Returns a number that changes when the stream gets another Raft group or a new epoch (epochs.h). */
+/* Returns a number that changes when the stream gets another Raft group or leader epoch (epochs.h). */
 uint64_t stream_epoch_fingerprint(const struct consumer *);
 /* Sends a mirror the heartbeat that describes the stream. Steady deliveries would postpone the usual
  * heartbeat, so call this whenever there is nothing to deliver. */
 void push_heartbeat_to_mirror(struct consumer *, int64_t now);
 /* Sends a flow control request to a mirror or source, unless one is outstanding. The count of replies shows a
  * second mirror or source that this durable consumer is in use. */
-void push_probe_source_liveness(struct consumer *, int64_t now);
+void push_probe_mirror_or_source(struct consumer *, int64_t now);
 /* Returns true if the consumer feeds a mirror or source, and must wait before it reveals sequence `seq` (0:
  * its position), because an earlier removal is not durable yet. The consumer then runs again soon. */
 bool undo_must_hide_unsynced_removal(struct consumer *, uint64_t seq, int64_t now);
@@ -789,8 +783,7 @@ void reset_pace(struct consumer *, int64_t now);
 /* ---- removal.c ---- */
 /* Drops the pending messages that the stream no longer has. */
 void check_floor(struct consumer *, int64_t now);
-/* Drops a pending message that the stream has removed, and returns whether it has done so. Call it when no
- * worker has the message any more. */
+/* Returns whether it has dropped the message. Call it when no client processes the message any more. */
 bool drop_pending_message_if_removed(struct consumer *, uint64_t seq, int64_t now);
 /* Drops the removed messages that were delivered under earlier filters. */
 void check_refiltered(struct consumer *, int64_t now);

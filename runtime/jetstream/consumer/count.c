@@ -73,7 +73,7 @@ static bool record_redrive_for_other_consumer(void *ctx, uint64_t seq, slice con
     return true;
 }
 
-/* Adds the matching messages after the sequence `counted`, through the stream's last one, to the count. */
+/* `matches` counts the messages after the sequence `counted`, through the stream's last one. */
 static void add_to_undelivered_count(struct consumer *c, uint64_t matches)
 {
     uint64_t last = stream_last_seq(c);

@@ -86,8 +86,7 @@ static bool begins(slice line, const char *prefix)
     return line.len >= len && strncasecmp((const char *)line.ptr, prefix, len) == 0;
 }
 
-/* Returns whether the line names a control header, after any number of escape prefixes. A dead letter adds
- * one prefix to such a line and a redrive removes one, which restores the original name. */
+/* Any number of escape prefixes may precede the name. A dead letter adds one, and a redrive removes one. */
 static bool is_control_header(slice line)
 {
     while (begins(line, COPY_PREFIX))

@@ -181,9 +181,7 @@ void dead_letters_restart(struct consumer *c)
         run_at(c, CONSUMER_NOW);
 }
 
-/* Creates the key with which the consumer signs its dead letters, unless it has one. Returns false on
- * failure.
- */
+/* The key signs the consumer's dead letters. Returns false on failure. */
 static bool ensure_signing_key(struct consumer *c, int64_t now)
 {
     uint8_t text[32];
@@ -200,7 +198,7 @@ static bool mark_and_queue(struct consumer *c, uint64_t dseq, uint64_t seq, int6
     uint32_t random;
     c->sink->random(c->ctx, &random, sizeof random);
     mark -= (1 + random % (CONSUMER_NONCES - 1)) * CONSUMER_NONCE_UNIT;
-    /* The signing key is saved with the message's mark. After a failure here, `publish` tries again. */
+    /* The signing key is saved with the message's state. After a failure here, `publish` tries again. */
     (void)ensure_signing_key(c, now);
     if (!decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, dseq, seq, 1, mark}, now))
         return false;

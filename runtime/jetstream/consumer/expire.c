@@ -6,7 +6,7 @@
 
 #define DYING_MAX 8192 /* Expiry waits while this many dead letters are not stored yet. */
 #define RETRY     (100 * MS)
-#define LETTER_NS (MS / 4) /* The time that is reserved before max_age for each dead letter of a backlog. */
+#define LETTER_NS (MS / 4) /* The time reserved before max_age for each dead letter still to be sent. */
 
 static int64_t least(int64_t a, int64_t b)
 {
@@ -24,7 +24,7 @@ static int64_t latest_age_for_dead_letter(const struct consumer *c)
 }
 
 /* Returns the age at which an undelivered message becomes a dead letter. If max_age does not wait for that, a
- * margin lets a worker finish a message that it has just got, and lets the consumer work off its backlog. */
+ * margin lets a client finish a message that it has just got, and lets the consumer send all dead letters. */
 int64_t expire_after(const struct consumer *c)
 {
     const struct stream_config *s = c->stream->config;
@@ -91,7 +91,7 @@ static int64_t expire_redeliveries(struct consumer *c, int64_t now, unsigned bud
     return next;
 }
 
-/* Makes dead letters of the messages that are with a worker or delayed when max_age is about to remove them,
+/* Makes dead letters of the messages that are with a client or delayed when max_age is about to remove them,
  * and returns when to look again. A late ack still counts. A redriven message has its dead letter already. */
 static int64_t dead_letter_expiring_deliveries(struct consumer *c, int64_t now, unsigned budget)
 {

@@ -12,14 +12,13 @@ struct consumer_figures {
     uint64_t ack_pending, redelivered, waiting, pending;
     uint64_t missed; /* See consumer_missed_message_count. Only a leader sets this and `oldest_waiting`. */
     int64_t oldest_waiting; /* See consumer_oldest_unacked_timestamp. */
-    bool is_unread;         /* No client receives the consumer's messages. */
+    bool is_unread;
 };
 
 /* These return what consumer_monitor_info_write and consumer_follower_info_write show. */
 struct consumer_figures consumer_monitor_figures(struct consumer *, int64_t now);
 struct consumer_figures consumer_follower_figures(const struct consumer_config *,
                                                   const struct consumer_state *);
-/* Writes the monitoring info about ordering by key and dead letters, if the consumer uses them. */
 void consumer_write_order_and_dead_letters(struct codec_json_writer *, struct consumer *);
 
 #endif

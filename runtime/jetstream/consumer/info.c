@@ -185,7 +185,7 @@ void consumer_info_write(struct codec_json_writer *w, struct consumer *c, slice 
     write_info_fields(w, c, cluster, now, true, false, false);
     if (c->config.sourcing && c->flow.replies > 0) /* Only source/rival.c reads this field. */
         codec_json_put_uint(w, "midge_replies", c->flow.replies);
-    push_probe_source_liveness(c, now);
+    push_probe_mirror_or_source(c, now);
     c->is_new = false;
 }
 

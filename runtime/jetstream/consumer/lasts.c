@@ -23,7 +23,7 @@ struct replacement {
     enum store_rc rc;
 };
 
-/* Replaces a redriven message in the list by its subject's last ordinary one. Our own redriven one stays. */
+/* The subject's last ordinary message takes its place, unless it was redriven for this consumer. */
 static bool replace_redriven_in_last_per_subject(void *ctx, uint64_t seq, slice consumer, slice subject)
 {
     struct replacement *r = ctx;

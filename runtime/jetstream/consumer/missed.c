@@ -9,7 +9,7 @@
 #define LOG_APART      (60 * NS_PER_SECOND)
 #define NO_DEAD_LETTER "without a dead letter"
 
-static bool has_stream_limit(const struct stream_config *s)
+static bool has_limit_that_removes_messages(const struct stream_config *s)
 {
     return s->max_age > 0 || s->allow_msg_ttl ||
            (s->discard == STORE_DISCARD_OLD && (s->max_msgs > 0 || s->max_bytes > 0));
@@ -20,7 +20,7 @@ static bool should_count_missed_messages(const struct consumer *c)
 {
     const struct stream_config *s = c->stream->config;
     return (c->settings.dead_letter.len > 0 || (c->config.durable_name.len > 0 && !c->config.direct)) &&
-           (has_stream_limit(s) || s->max_msgs_per_subject > 0) &&
+           (has_limit_that_removes_messages(s) || s->max_msgs_per_subject > 0) &&
            !stream_kind_is_mqtt(stream_kind_of(s->name));
 }
 
@@ -32,13 +32,13 @@ static bool is_replaced_value(const struct consumer *c)
     struct store_subject_state on;
     if (stream_kind_of(s->name) != STREAM_KIND_KV || s->max_msgs_per_subject <= 0)
         return false;
-    if (c->stream->removed_subject.len == 0 || !has_stream_limit(s))
+    if (c->stream->removed_subject.len == 0 || !has_limit_that_removes_messages(s))
         return s->max_age <= 0;
     return store_subject_state(c->stream->store, c->stream->removed_subject, &on) == STORE_OK &&
            on.msgs >= (uint64_t)s->max_msgs_per_subject;
 }
 
-/* Adds the messages to the count of missed ones. `are_lost` is false if a worker may still finish them.
+/* Adds the messages to the count of missed ones. `are_lost` is false if a client may still finish them.
  * Returns the level at which to log them, or 0 for no line. */
 static int count(struct consumer *c, uint64_t messages, bool are_lost, int64_t now)
 {
@@ -114,8 +114,8 @@ void missed_count_removed_message(struct consumer *c, uint64_t seq, int64_t now)
                      (unsigned long long)seq, (unsigned long long)c->missed.without_letter);
 }
 
-/* The subjects of the removed messages are unknown, so at most the consumer's backlog counts as missed.
- * Without filters, that backlog includes the messages that num_pending does not cover yet. */
+/* The subjects of the removed messages are unknown, so at most the consumer's undelivered count is added.
+ * Without filters, that count includes the messages that num_pending does not cover yet. */
 void missed_count_before_first_sequence(struct consumer *c, int64_t now)
 {
     if (!should_count_missed_messages(c))

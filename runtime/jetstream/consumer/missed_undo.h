@@ -12,7 +12,6 @@ struct consumer;
 /* Returns true if the count of missed messages includes the removal that the stream is reporting. The
  * consumer must not have forgotten the message yet. */
 bool missed_count_includes_message(const struct consumer *, uint64_t seq);
-/* Lowers the count by the messages that a rollback has restored. */
 void missed_subtract_restored(struct consumer *, uint64_t messages);
 /* Records that the count of missed messages has risen by this number, in case of a rollback. */
 void undo_record_missed_messages(struct consumer *, uint64_t messages);

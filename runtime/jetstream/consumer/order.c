@@ -305,7 +305,7 @@ static enum found find_message_with_free_key(struct consumer *c, struct candidat
 }
 
 /* Holds a message until the ack that has freed its key is saved. Otherwise a crash would redeliver the
- * earlier message while a worker has this one. A replicated consumer waits for its Raft commit instead. */
+ * earlier message while a client has this one. A replicated consumer waits for its Raft commit instead. */
 enum found order_find(struct consumer *c, struct candidate *m, int64_t now)
 {
     enum found found = find_message_with_free_key(c, m, now);

@@ -57,8 +57,7 @@ void check_readers(struct consumer *c, int64_t now)
     enable_problem_scans(c);
 }
 
-/* Returns whether the next message is older than `time`. One that is not in the store's cache counts as old,
- * because it has not been written or read lately. */
+/* A message that is not in the store's cache counts as old: it has not been written or read lately. */
 static bool is_next_message_older_than(const struct consumer *c, int64_t time)
 {
     struct store_msg next;
@@ -181,8 +180,8 @@ static void report_missed_messages(const struct consumer *c, int64_t now, struct
                    (unsigned long long)c->missed.count);
 }
 
-static void report_backlog_without_reader(const struct consumer *c, struct finding about,
-                                          const struct finding_sink *sink)
+static void report_consumer_without_client(const struct consumer *c, struct finding about,
+                                           const struct finding_sink *sink)
 {
     const unsigned long long waiting = num_pending(c) + seq_queue_count(&c->again),
                              seq = oldest_message_past_ack_wait(c);
@@ -221,12 +220,12 @@ void consumer_find_problems(const struct consumer *c, int64_t now, struct findin
             (unsigned long long)num_pending(c) + seq_queue_count(&c->again),
             consumer_paused(c, now) ? "resume it" : "that stream is not connected");
     else if (is_unread(c, now))
-        report_backlog_without_reader(c, about, sink);
+        report_consumer_without_client(c, about, sink);
     else if (!consumer_paused(c, now))
         find_late_acks(c, about, sink);
 }
 
-/* Each finding of consumer_find_problems needs one of these conditions to be false. */
+/* Each problem that consumer_find_problems reports needs one of these conditions to be false. */
 bool consumer_can_skip_problem_scan(const struct consumer *c)
 {
     const struct consumer_state *s = state_of(c);

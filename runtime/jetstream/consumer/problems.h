@@ -15,7 +15,7 @@ void consumer_inherit_problems(struct consumer *, int64_t followed, int64_t now)
  * number of messages. */
 void consumer_find_problems(const struct consumer *, int64_t now, struct finding about,
                             const struct finding_sink *);
-/* Returns true if the consumer is *calm*: it has no problem, and time alone cannot give it one. */
+/* Returns true if the consumer has no problem, and the passing of time alone cannot cause one. */
 bool consumer_can_skip_problem_scan(const struct consumer *);
 /* Sets *is_calm to consumer_can_skip_problem_scan, and keeps the pointer. The consumer clears the flag at any
  * change that may cause a problem, so the flag must outlive the consumer. */

@@ -136,7 +136,6 @@ static bool admit_no_wait(struct consumer *c, const struct consumer_request *r, 
 /* A client that mistakes seconds for nanoseconds must not keep a thread busy. */
 #define HEARTBEAT_MIN (NS_PER_SECOND / 1000)
 
-/* Appends the deny entries in a pull's headers, each with a space. */
 static void put_deny_entries(slice hdr, struct codec_out *out)
 {
     for (slice value;
@@ -198,7 +197,7 @@ void consumer_on_replica_current(struct consumer *c, int64_t ticket)
     make_ready(c);
 }
 
-/* A consumer's first pulls may exceed the memory budget, so that workers can drain a full server. */
+/* A consumer's first pulls may exceed the memory budget, so that clients can drain a full server. */
 static bool has_memory(const struct consumer *c, slice reply)
 {
     enum { FEW_REQUESTS = 8, REQUEST_BYTES = 512 };
@@ -219,7 +218,7 @@ static void queue_request(struct consumer *c, const struct consumer_request *ask
         return;
     struct request *r = make_request(p, asked, now);
     if (has_memory(c, asked->reply) && waiting_add(c, r)) {
-        r->worker = worker_of_request(c, asked);
+        r->worker = client_id_of_pull_request(c, asked);
         if (!asked->late || !p->no_wait)
             hold_pull_until_replica_is_current(c, r, now);
         used(c, now);

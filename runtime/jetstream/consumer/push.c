@@ -78,7 +78,7 @@ void consumer_continue_heartbeats(struct consumer *c, int64_t now)
     set_timer(c, TIMER_HEARTBEAT, now + (left > soon ? left : soon));
 }
 
-/* Returns true if the consumer feeds a mirror, and has sent it every message of the stream. */
+/* Returns false unless the consumer feeds a mirror. It may fill *st with the store's state. */
 static bool mirror_has_all_messages(const struct consumer *c, struct store_state *st)
 {
     if (!c->config.sourcing || js_metadata_get(&c->config.metadata, "_nats.mirror.stream").len == 0)
@@ -288,7 +288,7 @@ static void request_flow_control(struct consumer *c, int64_t now)
     send_flow_request(c, c->flow.id);
 }
 
-void push_probe_source_liveness(struct consumer *c, int64_t now)
+void push_probe_mirror_or_source(struct consumer *c, int64_t now)
 {
     if (c->config.sourcing && c->config.ack_policy == CONSUMER_ACK_FLOW_CONTROL && c->bound && !c->flow.open)
         request_flow_control(c, now);
@@ -456,9 +456,8 @@ uint64_t stream_epoch_fingerprint(const struct consumer *c)
     return c->stream->epochs.newest + (uint64_t)c->stream->epochs.group;
 }
 
-/* Returns true if a midge source has not reattached since its durable consumer was opened, or since the
- * stream's last epoch. The source must learn of the origin's restart before it copies more (stream/runs.h).
- */
+/* A midge stream that sources this one must reconnect after its durable consumer was opened, and after a new
+ * leader epoch. It thus learns of the origin's restart before it copies more (stream/runs.h). */
 static bool must_wait_for_source_reconnect(const struct consumer *c)
 {
     return ((!c->was_attached && !c->config.direct) || c->attached_epoch != stream_epoch_fingerprint(c)) &&

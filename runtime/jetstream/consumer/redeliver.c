@@ -150,7 +150,7 @@ bool delay_redelivery_by_backoff(struct consumer *c, uint64_t seq, int64_t now)
     if (c->settings.backoff.len == 0 || remark_on(c, REMARK_GONE, seq).a != 0)
         return false;
     const uint64_t deliveries = counted_deliveries(c, seq);
-    /* A message gets no backoff after its last delivery, nor after one that has reached no worker. */
+    /* A message gets no backoff after its last delivery, nor after one that has reached no client. */
     if (!may_deliver_again(c, deliveries) || deliveries == redeliveries_of(c, seq))
         return false;
     delay_redelivery(c, seq, consumer_settings_backoff(&c->settings, deliveries), now);

@@ -146,7 +146,7 @@ struct redrive {
     struct codec_out reply;  /* the client's reply subject; empty in a cleanup */
     struct codec_out stream; /* the dead-letter stream's name */
     struct codec_out filter; /* the dead-letter subject, as a pattern */
-    bool is_mirror;          /* The dead-letter stream is a mirror. */
+    bool is_mirror;
     enum step step;
     uint64_t token; /* Identifies the request that is in flight. */
     /* The sequence of the current dead letter, or the sequence from which the next one is searched. */
@@ -649,8 +649,8 @@ static bool delete_if_finished(struct consumer *c, uint64_t seq, const struct de
     return cleanup;
 }
 
-/* Returns whether the dead letter comes from this consumer, or from a publisher that this domain has
- * authorized to write it (targets_allow_dead_letter). */
+/* A letter is trusted if it comes from this consumer, or from a publisher that this domain has authorized to
+ * write it (targets_allow_dead_letter). */
 static bool is_dead_letter_trusted(const struct consumer *c, const struct letter *l)
 {
     const struct redrive *r = c->redrive;

@@ -118,7 +118,6 @@ static enum store_rc check_message_exists(struct store *store, uint64_t seq, str
     return seq < deleted->first ? STORE_OK : store_subject_at(store, seq, &subject);
 }
 
-/* Clears REMARK_GONE for the messages that a rollback or a crash has brought back. */
 static void clear_removed_flag_of_restored_msgs(struct consumer *c, int64_t now)
 {
     const struct seqmap_entry *e;

@@ -36,7 +36,7 @@ static enum sent record(struct consumer *c, const struct candidate *m, int64_t n
     const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, next_delivery(c), m->msg.seq, m->count,
                                      stamp_of(c, now)};
     bool kept = decide(c, &e, now);
-    if (c->sink->decided == NULL && remarked(c, REMARK_UNSENT)->count > 0) /* from its time with replicas */
+    if (c->sink->decided == NULL && remarked(c, REMARK_UNSENT)->count > 0) /* from when it had replicas */
         (void)remark(c, (struct remark){.kind = REMARK_UNSENT, .key = m->msg.seq}, now);
     bool is_first = m->count == 1 && m->counted;
     if (is_first && !kept)
@@ -85,7 +85,7 @@ static enum sent pass_forbidden(struct consumer *c, const struct candidate *m, c
     return sent == SENT ? SENT_ELSE : sent;
 }
 
-/* A worker's server drops denied messages silently, so a push redelivery first checks the deny lists. */
+/* A client's server drops denied messages silently, so a push redelivery first checks the deny lists. */
 static inline enum consumer_verdict deliver_to_sink(const struct consumer *c, const struct request *r,
                                                     slice reply, const struct store_msg *m, bool is_again)
 {

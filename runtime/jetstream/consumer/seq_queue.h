@@ -26,7 +26,6 @@ static inline bool seq_queue_has(const struct seq_queue *q, uint64_t seq)
 {
     return seqmap_get(&q->places, seq) != NULL;
 }
-/* Appends a sequence unless it is queued already. */
 void seq_queue_push(struct seq_queue *, uint64_t seq);
 /* Returns the first sequence without removing it, or 0 if the queue is empty. */
 uint64_t seq_queue_peek(struct seq_queue *);

@@ -87,7 +87,7 @@ static bool stop_iteration_at_first_match(void *, uint64_t, slice, slice)
     return false;
 }
 
-/* Moves the start of deliver policy `last` from a redriven message to the last match before it. */
+/* This applies to deliver policy `last`. */
 static enum store_rc move_start_before_redriven_messages(struct consumer *c, uint64_t *start)
 {
     struct store_msg m;

@@ -17,7 +17,7 @@ struct undo_record {
     struct consumer_tracked message;
     size_t size; /* with the message's remarks, which follow */
     bool is_acknowledged;
-    bool is_missed; /* The consumer has counted this removal as a missed message. */
+    bool is_missed;
 };
 
 static struct undo_record record_at(const struct consumer *c, size_t offset)
@@ -104,8 +104,7 @@ void undo_record_missed_messages(struct consumer *c, uint64_t messages)
         record_cursor_for_rollback(c, messages);
 }
 
-/* Returns how many undelivered messages were counted as missed and then restored by a rollback. An undo
- * record can also cover durable removals, so the result is capped at the number of restored messages. */
+/* An undo record can also cover durable removals, so the result is capped at the restored messages. */
 static uint64_t count_missed_msgs_restored_by_rollback(const struct consumer *c)
 {
     const uint64_t removed = removed_count(c);

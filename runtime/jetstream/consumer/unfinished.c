@@ -137,7 +137,6 @@ static bool is_denied(const struct page *p, slice subject)
     return false;
 }
 
-/* Returns the first unfinished message after `seq`, or 0. */
 static uint64_t next_unfinished(const struct consumer *c, uint64_t seq)
 {
     const struct seqmap_entry *pending = seqmap_after(&state_of(c)->pending, seq),
@@ -155,8 +154,7 @@ static uint64_t delivery_count_of_message(const struct consumer *c, uint64_t seq
     return redeliveries_of(c, seq) + !is_undelivered;
 }
 
-/* Writes the JSON members `since`, `until` and `worker` of a message that awaits an ack. */
-static void write_delivery_times_and_worker(struct codec_json_writer *w, const struct consumer *c,
+static void write_delivery_times_and_client(struct codec_json_writer *w, const struct consumer *c,
                                             uint64_t seq, enum state state, int64_t now)
 {
     const struct seqmap_entry *e = awaits_ack(c, seq);
@@ -195,7 +193,7 @@ static bool put_message(struct codec_json_writer *w, const struct consumer *c, c
     if (state == WITHHELD && rc == STORE_OK && c->workers.deny_entry != NULL &&
         codec_subject_matches(slice_str(c->workers.deny_entry), m.subject))
         codec_json_put_string(w, "deny_entry", slice_str(c->workers.deny_entry));
-    write_delivery_times_and_worker(w, c, seq, state, now);
+    write_delivery_times_and_client(w, c, seq, state, now);
     codec_json_object_end(w);
     return true;
 }

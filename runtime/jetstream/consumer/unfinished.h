@@ -1,7 +1,7 @@
 /* unfinished.h: the protocol by which a client lists a consumer's unfinished messages, and skips one or makes
  * it a dead letter (docs/api.md).
  *
- * The requests use subjects that workers use anyway: the list is a pull request with UNFINISHED_LEVEL, and
+ * The requests use subjects that clients use anyway: the list is a pull request with UNFINISHED_LEVEL, and
  * the other two are payloads of an ack. So permissions, grants, imports and leaf nodes need no rule for them,
  * and a server that does not know them refuses or ignores them without a delivery. Any thread.
  *
@@ -21,7 +21,7 @@
  * headers too, unless its list is long, and the consumer then sends it no message that they cover. It
  * passes such a message to its sink's `survey` with an empty `to`, so that the owner can count it. */
 #define UNFINISHED_DENIED_HEADER "Midge-Denied"
-/* A worker's server adds this header, with the value "CID SERVER ID", to a pull for another server. ID is the
+/* A client's server adds this header, with the value "CID SERVER ID", to a pull for another server. ID is the
  * beginning of the server's ID, because a server that has restarted uses its connection IDs again. */
 #define UNFINISHED_WORKER_HEADER "Midge-Worker"
 
@@ -32,9 +32,9 @@ enum { /* bytes */
        UNFINISHED_WORKER_MAX = 21 + UNFINISHED_SERVER_MAX
 };
 
-/* Returns the value of UNFINISHED_WORKER_HEADER, in `room`. `id` is empty for a local worker. */
-static inline slice unfinished_worker_text(char room[UNFINISHED_WORKER_MAX], uint64_t cid, slice server,
-                                           slice id)
+/* Returns the value of UNFINISHED_WORKER_HEADER, in `room`. `id` is empty for a local client. */
+static inline slice format_pull_client_header(char room[UNFINISHED_WORKER_MAX], uint64_t cid, slice server,
+                                              slice id)
 {
     uint8_t digits[20];
     const slice parts[] = {sink_digits(digits, cid), slice_first(server, UNFINISHED_NAME_MAX),

@@ -1,6 +1,6 @@
 /* Remembers which connection has got each pending message, for the list of unfinished messages.
  *
- * A delivery must stay cheap, so consecutive first deliveries to one worker share a record, and an ack
+ * A delivery must stay cheap, so consecutive first deliveries to one client share a record, and an ack
  * touches nothing. Records of finished messages are dropped when their number has doubled. Nothing is stored:
  * a new leader does not know the workers of earlier deliveries, and neither does one that lacks memory. */
 #include "jetstream/consumer/consumer_private.h"
@@ -15,7 +15,7 @@
 enum { SERVER_SHIFT = 56, SERVERS_MAX = 255, RANGES_MIN = 16, OTHERS_SPARE = 256, EXAMINED_MAX = 16384 };
 #define CID_MASK ((UINT64_C(1) << SERVER_SHIFT) - 1)
 
-static uint64_t make_worker_id(struct workers *w, slice server, uint64_t cid)
+static uint64_t make_client_connection_id(struct workers *w, slice server, uint64_t cid)
 {
     size_t i = 0;
     if (cid == 0 || cid > CID_MASK || server.len > UNFINISHED_SERVER_MAX)
@@ -31,21 +31,21 @@ static uint64_t make_worker_id(struct workers *w, slice server, uint64_t cid)
     return (uint64_t)i << SERVER_SHIFT | cid;
 }
 
-uint64_t worker_of_request(struct consumer *c, const struct consumer_request *r)
+uint64_t client_id_of_pull_request(struct consumer *c, const struct consumer_request *r)
 {
     slice value;
     uint64_t cid = 0;
     size_t at = 0;
-    /* A worker in an importing account is not recorded, because this account may not see its connection. */
+    /* A client in an importing account is not recorded, because this account may not see its connection. */
     if (c->config.ack_policy == CONSUMER_ACK_NONE || slice_starts(r->reply, SLICE_LIT("_R_.")))
         return 0;
     if (r->cid != 0)
-        return make_worker_id(&c->workers, r->server, r->cid);
+        return make_client_connection_id(&c->workers, r->server, r->cid);
     if (r->hdr.len == 0 || !codec_headers_get_unchecked(r->hdr, SLICE_LIT(UNFINISHED_WORKER_HEADER), &value))
         return 0;
     for (; at < value.len && value.ptr[at] >= '0' && value.ptr[at] <= '9' && cid <= CID_MASK; at++)
         cid = cid * 10 + (uint64_t)(value.ptr[at] - '0');
-    return make_worker_id(&c->workers, slice_from(value, at + 1), cid);
+    return make_client_connection_id(&c->workers, slice_from(value, at + 1), cid);
 }
 
 /* Drops the ranges without a pending message, except the last. */
@@ -142,7 +142,7 @@ void workers_record_denied_delivery(struct consumer *c, const struct store_msg *
                         : NULL;
 }
 
-static uint64_t find_worker(const struct consumer *c, uint64_t seq)
+static uint64_t find_client_of_pending_message(const struct consumer *c, uint64_t seq)
 {
     const struct workers *w = &c->workers;
     const struct seqmap_entry *e = seqmap_get(&w->others, seq);
@@ -164,7 +164,7 @@ void workers_record_ack_timeout(struct consumer *c, uint64_t seq)
     const struct seqmap_entry *pending = awaits_ack(c, seq);
     if (pending == NULL)
         return;
-    workers_record_delivery_slow_path(c, seq, false, find_worker(c, seq));
+    workers_record_delivery_slow_path(c, seq, false, find_client_of_pending_message(c, seq));
     seqmap_put(&c->workers.others, seq)->b = ~pending->b;
 }
 
@@ -192,7 +192,8 @@ uint64_t oldest_message_past_ack_wait(const struct consumer *c)
     return 0;
 }
 
-static void put_worker(struct codec_json_writer *w, const struct consumer *c, slice key, uint64_t worker)
+static void write_client_identity_json(struct codec_json_writer *w, const struct consumer *c, slice key,
+                                       uint64_t worker)
 {
     if (worker == 0)
         return;
@@ -208,8 +209,8 @@ static void put_worker(struct codec_json_writer *w, const struct consumer *c, sl
 
 void workers_write_json_for_message(struct codec_json_writer *w, const struct consumer *c, uint64_t seq)
 {
-    put_worker(w, c, seq == 0 ? SLICE_LIT("last_worker") : SLICE_LIT("worker"),
-               seq == 0 ? c->workers.last.worker : find_worker(c, seq));
+    write_client_identity_json(w, c, seq == 0 ? SLICE_LIT("last_worker") : SLICE_LIT("worker"),
+                               seq == 0 ? c->workers.last.worker : find_client_of_pending_message(c, seq));
 }
 
 void workers_reset(struct consumer *c)

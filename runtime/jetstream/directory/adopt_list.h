@@ -41,7 +41,6 @@ struct adopt_index {
     slice *entries; /* sorted */
     size_t count;
 };
-/* Fills an empty index. */
 void adopt_index_make(struct adopt_index *, slice list);
 bool adopt_index_has(const struct adopt_index *, const struct asset_name *);
 /* Leaves the index empty. */

@@ -129,7 +129,7 @@ struct walk {
     /* Gets each path below the root, a directory before its content. */
     void (*visit)(struct walk *, const char *path, uint64_t size);
     struct byte_buf rows;        /* The rows that add_row collects. */
-    unsigned threads;            /* How many threads may call add_row, each on a walk of its own. */
+    unsigned threads;            /* The rows of the `stopped` file, which compare_row reads. */
     slice listed;                /* The rows of the `stopped` mark, with which compare_row compares. */
     size_t matches;              /* The number of listed files that were found with their recorded size. */
     struct leftovers *leftovers; /* The leftovers that compare_row collects. */
@@ -196,8 +196,8 @@ static enum store_rc walk_entries(struct walk *w, struct listing *l)
     return rc;
 }
 
-/* [any thread] Lists some of the directory's entries, and adds their rows to the shared result. */
-static void *walk_part_of_listing(void *listing)
+/* [any thread] Adds the rows of some directory entries to the shared result. */
+static void *walk_directory_on_thread(void *listing)
 {
     struct listing *l = listing;
     struct walk share = {.root = l->walk->root, .visit = l->walk->visit};
@@ -222,7 +222,7 @@ static enum store_rc walk_dir(struct walk *w, const char *dir, unsigned depth)
     if (l.rc == STORE_NOT_FOUND || (depth == 1 && files_errno(l.rc) == -EACCES))
         l.rc = STORE_OK;
     if (l.rc == STORE_OK && w->threads > 1 && l.names.count >= SHARED_ENTRIES)
-        parallel_run(walk_part_of_listing, &l, w->threads);
+        parallel_run(walk_directory_on_thread, &l, w->threads);
     else if (l.rc == STORE_OK)
         l.rc = walk_entries(w, &l);
     files_free_list(&l.names);

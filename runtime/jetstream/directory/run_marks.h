@@ -40,7 +40,7 @@ enum store_rc run_marks_read(const struct store_root *, struct run_marks *);
 enum store_rc run_mark_running(const struct store_root *, uint64_t generation);
 /* Removes `running`, and fsyncs that. */
 enum store_rc run_mark_not_running(const struct store_root *);
-/* Writes the `stopped` mark with the list of the store's files, which costs a stat for each. No thread may be
+/* Writes the `stopped` file with the list of the store's files, which costs a stat for each. No thread may be
  * changing the files. Up to `threads` threads share the entries of a large directory. */
 enum store_rc run_mark_stopped(const struct store_root *, uint64_t generation, unsigned threads);
 

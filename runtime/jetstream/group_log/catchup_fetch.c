@@ -129,7 +129,7 @@ static const char *apply_deletes(struct catchup_fetch *f, slice state)
     return rc == STORE_OK ? NULL : store_rc_text(rc);
 }
 
-/* Collects the sender's duplicate window, and adopts it once complete. Returns NULL, or why it failed. */
+/* Adopts the sender's duplicate window once it is complete. Returns NULL, or why it failed. */
 static const char *receive_duplicate_window_chunk(struct catchup_fetch *f, slice body)
 {
     struct byte_reader r = byte_reader_of(body);

@@ -78,7 +78,6 @@ struct consumer_group_options {
     uint64_t rules;
 };
 
-/* Creates a group as a follower. */
 struct consumer_group *consumer_group_new(const struct consumer_group_options *);
 /* Calls consumer_group_leave and frees the group. */
 void consumer_group_free(struct consumer_group *);

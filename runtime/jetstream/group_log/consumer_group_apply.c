@@ -145,8 +145,8 @@ static int64_t local_time(struct consumer_group *g, const struct entry *e, int64
     return ts > wall && ts > g->leader_ahead ? ts - g->leader_ahead : ts;
 }
 
-static struct consumer_entry convert_delivery_or_ack_entry(struct consumer_group *g, const struct entry *e,
-                                                           int64_t now)
+static struct consumer_entry raft_entry_to_consumer_entry(struct consumer_group *g, const struct entry *e,
+                                                          int64_t now)
 {
     const struct entry_delivery *d = &e->delivery;
     const enum consumer_ack policy = g->options.policy.ack;
@@ -169,7 +169,7 @@ static void apply_entry(struct consumer_group *g, slice bytes, int64_t now)
     switch (e.op) {
     case ENTRY_DELIVERED:
     case ENTRY_ACKED: {
-        const struct consumer_entry change = convert_delivery_or_ack_entry(g, &e, now);
+        const struct consumer_entry change = raft_entry_to_consumer_entry(g, &e, now);
         apply_change(g, &change, now);
         return;
     }

@@ -17,8 +17,7 @@ struct proposals {
     bool must_sync; /* an entry may take effect only after a quorum's fsync */
 };
 
-/* Begins an entry, which the caller then appends to `bytes`. Returns its position for the next three
- * functions. */
+/* Begins an entry, which the caller appends to `bytes`. Returns the `at` of the next three functions. */
 static inline size_t proposals_begin(struct proposals *p)
 {
     size_t at = p->bytes.len;
@@ -32,7 +31,6 @@ static inline slice proposals_last(const struct proposals *p, size_t at)
     return slice_from(buf_view(&p->bytes), at + 4);
 }
 
-/* Completes the entry that proposals_begin has begun at `at`. */
 static inline void proposals_end(struct proposals *p, size_t at)
 {
     put_u32(p->bytes.ptr + at, (uint32_t)proposals_last(p, at).len);

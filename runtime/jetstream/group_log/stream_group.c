@@ -187,8 +187,7 @@ static void put_entry(struct stream_group *g, struct byte_buf *b, const struct s
     }
 }
 
-/* Begins a proposal in g->out, and sets *at for out_end. Returns false if
- * this replica cannot propose now. */
+/* Begins a proposal in g->out, and sets *at for out_end. Returns false if this replica cannot propose. */
 static bool out_begin(struct stream_group *g, size_t *at)
 {
     g->refusal[0] = '\0';

@@ -449,7 +449,7 @@ static bool take_state(struct stream_group *g, uint64_t index, slice state, bool
     if (rc == STORE_OK && complete)
         rc = group_restore(g, state, h.last);
     if (rc == STORE_OK && complete)
-        rc = group_list_missed_erases(g, index);
+        rc = group_queue_erases_from_snapshot(g, index);
     if (rc != STORE_OK) {
         group_stop(g, STREAM_GROUP_BROKEN, store_rc_text(rc));
         return false;

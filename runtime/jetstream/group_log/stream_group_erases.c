@@ -28,7 +28,7 @@ static const struct fact *next_erase_record(const struct stream_group *g, const 
     return f;
 }
 
-enum store_rc group_list_missed_erases(struct stream_group *g, uint64_t index)
+enum store_rc group_queue_erases_from_snapshot(struct stream_group *g, uint64_t index)
 {
     for (const struct fact *f = NULL; (f = next_erase_record(g, f)) != NULL;) {
         struct byte_reader name = byte_reader_of(f->name);
@@ -43,7 +43,7 @@ struct gap_search {
     bool found;
 };
 
-static bool check_sequence_in_deleted_range(void *search, uint64_t first, uint64_t last)
+static bool search_deleted_range_for_seq(void *search, uint64_t first, uint64_t last)
 {
     struct gap_search *s = search;
     s->found = first <= s->seq && s->seq <= last;
@@ -61,7 +61,7 @@ static enum store_rc erase_if_removed(struct store *local, uint64_t seq)
     if (seq == 0 || seq > st.last)
         return STORE_OK;
     enum store_rc rc =
-        search.found ? STORE_OK : store_deleted_from(local, seq, check_sequence_in_deleted_range, &search);
+        search.found ? STORE_OK : store_deleted_from(local, seq, search_deleted_range_for_seq, &search);
     return rc == STORE_OK && search.found ? store_remove(local, seq, STORE_REMOVE_ERASE, &removed) : rc;
 }
 
@@ -90,7 +90,7 @@ uint64_t stream_group_last_erase(const struct stream_group *g)
     return g->last_erase;
 }
 
-/* A FACT_ERASED with an index beyond the log comes from the Raft group that a backup was taken from. */
+/* A FACT_ERASED with an index beyond the log was restored from the backup of another Raft group. */
 bool stream_group_forget_erases(struct stream_group *g, uint64_t through)
 {
     for (const struct fact *f = NULL; (f = next_erase_record(g, f)) != NULL;) {

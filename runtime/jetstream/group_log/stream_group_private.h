@@ -100,7 +100,7 @@ struct stream_group {
     int64_t save_after; /* the last attempt failed: no retry before this time */
     unsigned unsaved;   /* consecutive failed attempts */
     bool save_soon;
-    uint64_t last_erase;    /* see stream_group_last_erase */
+    uint64_t last_erase;
     size_t state_len;       /* size of the last snapshot */
     bool snapshot_unsynced; /* the last snapshot may not have reached the disk */
     bool snapshot_pending;  /* a pending snapshot waits until the store is durable up to
@@ -159,7 +159,7 @@ slice group_facts_of(slice state);
 /* Records that the entry at `index` has erased a message. Returns false on allocation failure. */
 bool group_record_message_erase(struct stream_group *, uint64_t seq, uint64_t index);
 /* Queues the erases that the snapshot at `index`, which was just installed, lists as FACT_ERASED. */
-enum store_rc group_list_missed_erases(struct stream_group *, uint64_t index);
+enum store_rc group_queue_erases_from_snapshot(struct stream_group *, uint64_t index);
 /* Performs queued erases as far as the turn and the disk allow. Returns true if none is left. */
 bool group_apply_missed_erases(struct stream_group *);
 

@@ -64,7 +64,7 @@ static void pace_requests(struct js_account *a, struct delivery *d, const struct
 {
     enum { PACED_FROM = 256, DOUBLES_EACH = 64, DOUBLINGS_MAX = 14, USUAL_BYTES = 4096, FIRST_NS = 1000 };
     const size_t backlog = mailbox_count(&a->box.mail) * (1 + message_size(m) / USUAL_BYTES) +
-                           js_api_inflight_of(a->node->api, a->account->name);
+                           js_api_count_inflight_requests(a->node->api, a->account->name);
     if (backlog < PACED_FROM)
         return;
     const size_t doublings = (backlog - PACED_FROM) / DOUBLES_EACH;

@@ -217,7 +217,7 @@ static void check_targets(const struct hosted_stream *h, struct finding about,
     }
 }
 
-static void put_unmatched_subject(void *ctx, slice subject, uint64_t jobs)
+static void append_subject_without_consumer(void *ctx, slice subject, uint64_t jobs)
 {
     struct codec_out *detail = ctx;
     char count[32];
@@ -226,12 +226,12 @@ static void put_unmatched_subject(void *ctx, slice subject, uint64_t jobs)
     codec_quote(detail, slice_first(subject, 128));
 }
 
-static void report_unmatched_and_overdue_jobs(const struct hosted_stream *h, struct finding about,
-                                              const struct finding_sink *sink)
+static void report_unconsumed_messages(const struct hosted_stream *h, struct finding about,
+                                       const struct finding_sink *sink)
 {
     SCOPED_OUT unmatched = MUST_OUT;
     if (hosted_stream_leads(h) && hosted_stream_is_ready(h))
-        stream_each_subject_without_consumer(h->engine, put_unmatched_subject, &unmatched);
+        stream_each_subject_without_consumer(h->engine, append_subject_without_consumer, &unmatched);
     if (unmatched.len > 0)
         problem_report(sink, PROBLEM_JOBS_UNMATCHED, about, "%.*s", LOG_SLICE(codec_out_slice(&unmatched)));
     const struct overdue_jobs jobs = stream_overdue_jobs(h->engine);
@@ -344,7 +344,7 @@ static size_t check_stream(struct hosted_stream *h, const struct finding_sink *s
     hosted_latency_begin(h);
     check_publishes(h, about, sink);
     check_targets(h, about, sink);
-    report_unmatched_and_overdue_jobs(h, about, sink);
+    report_unconsumed_messages(h, about, sink);
     hosted_source_find_problems(h, about, sink);
     mqtt_hooks.node.find_problems(h, sink);
     size_t consumers = check_consumers(h, about, fails, sink);

@@ -499,8 +499,7 @@ bool js_identity_may_join(struct js_cluster *c, bool connected)
 
 /* ---- messages ---- */
 
-/* Returns the hello message from its clock field onward, or an empty slice. */
-static slice skip_to_clock_in_id_announcement(slice hello)
+static slice hello_bytes_from_clock_field(slice hello)
 {
     const size_t count = members_of(hello).len / sizeof(raft_id);
     return slice_from(hello, AT_MEMBERS + count * sizeof(raft_id) + JS_VOLUMES_SIZE(count) +
@@ -511,15 +510,14 @@ static slice skip_to_clock_in_id_announcement(slice hello)
  * with a clock before that restart. A term is the time of its restart in milliseconds (raft/rollback.c). */
 static bool is_sender_state_older_than_restart(const struct js_hello *h, slice hello, uint64_t term)
 {
-    const slice wall = skip_to_clock_in_id_announcement(hello);
+    const slice wall = hello_bytes_from_clock_field(hello);
     return h->founded && term - h->term > RAFT_TERM_LEAP && wall.len >= sizeof(uint64_t) &&
            (int64_t)get_u64(wall.ptr) / RAFT_MS < (int64_t)term;
 }
 
-/* Compares the history that a member's hello states with ours, for rule 13. */
 static void compare_histories(const struct js_cluster *c, struct js_hello *h, slice hello)
 {
-    const slice wall = skip_to_clock_in_id_announcement(hello), restarts = slice_from(wall, sizeof(uint64_t));
+    const slice wall = hello_bytes_from_clock_field(hello), restarts = slice_from(wall, sizeof(uint64_t));
     if (h->id != c->identity.id || !h->founded || h->blank || h->server == c->self || restarts.len == 0 ||
         !is_member(c, h->server) || is_blank(c))
         return;
@@ -552,7 +550,7 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
     const struct raft_status s = js_group_state(c->meta.group);
     h.behind =
         h.term < s.pterm && (h.leader != 0 || is_sender_state_older_than_restart(&h, m->data, s.pterm));
-    const slice restarts = slice_from(skip_to_clock_in_id_announcement(m->data), sizeof(uint64_t));
+    const slice restarts = slice_from(hello_bytes_from_clock_field(m->data), sizeof(uint64_t));
     compare_histories(c, &h, m->data);
     const struct js_hello *before = hello_of(c, h.server, m->came);
     bool foreign = is_foreign(c, &h), was_foreign = is_foreign(c, before);

@@ -255,7 +255,6 @@ static void check_disk(struct js_cluster *c, struct js_disk_state disk)
     atomic_store(&f->disk_fails, hangs || f->bad_checks == CHECKS_TO_GIVE_UP);
 }
 
-/* Returns a report with the lagging streams. */
 static struct js_report *list_lags(struct js_cluster *c)
 {
     struct js_fitness *f = &c->fitness;

@@ -205,7 +205,7 @@ void js_generations_tick(struct js_cluster *c)
         return;
     if (js_cluster_is_volume_outdated(c))
         upper->review_outdated(c->options.meta_ctx);
-    /* Raising the generation before comparing it with the other members' could hide a rollback. */
+    /* Raising the generation before comparing it with the other members' records could hide a rollback. */
     if (js_cluster_is_volume_outdated(c) || !upper->has_compared(c->options.meta_ctx) || g->write != NULL)
         return;
     if (g->accepted > g->own) {
@@ -221,7 +221,7 @@ void js_generations_tick(struct js_cluster *c)
     }
 }
 
-bool js_cluster_note_unreplicated_write(struct js_cluster *c)
+bool js_cluster_on_unreplicated_write(struct js_cluster *c)
 {
     atomic_bool *has_changed = &c->generations.has_changed;
     return !atomic_load_explicit(has_changed, memory_order_relaxed) && !atomic_exchange(has_changed, true);

@@ -226,7 +226,7 @@ bool js_cluster_is_volume_outdated(const struct js_cluster *);
 void js_cluster_accept_volume_rollback(struct js_cluster *);
 /* [any] Reports that a stream without another copy has stored a message. Returns true if the caller should
  * arrange a call of js_cluster_raise_volume_generation, which otherwise happens within a second. */
-bool js_cluster_note_unreplicated_write(struct js_cluster *);
+bool js_cluster_on_unreplicated_write(struct js_cluster *);
 /* [API loop] Raises the volume's generation after a stream without another copy has stored a message, or with
  * `is_lasting` after a stream has come to this volume. */
 void js_cluster_raise_volume_generation(struct js_cluster *, bool is_lasting);
@@ -264,7 +264,7 @@ struct js_cluster_options {
     /* [API loop] Reports the arguments of gateways_set_cluster_id, which are 0 while the server is kept out.
      * It gets connected_ctx, and may be NULL. */
     void (*identified)(void *ctx, uint64_t id, uint64_t members);
-    void (*knows_volume)(void *ctx, slice id, bool is_own); /* see js_node_options */
+    void (*knows_volume)(void *ctx, slice id, bool is_own);
     void *knows_volume_ctx;
     /* This server is a leaf node whose hub may share its JetStream domain. It does not campaign for the
      * meta group until js_cluster_joins has found that the hub is separate. */

@@ -38,7 +38,7 @@ struct js_wire {
     struct raft_group **offline; /* groups that were opened before the server was online */
     size_t offline_count, offline_cap;
     bool open;
-    struct net_timer watch; /* the timer of js_fitness_watch_for_api_loop_hang */
+    struct net_timer watch;
     bool saw_api_hang;
     int64_t read_through;                  /* the arrival time of the last message that was read */
     struct js_group_load *offered;         /* see js_group_load_offer; may be NULL */
@@ -69,7 +69,6 @@ const char *js_group_explain(const struct js_cluster *, const struct raft_group 
 
 /* ---- traffic_account.c: which account carries a group's traffic ---- */
 
-/* Allocates the record for a group of that stream of the account `owner`. */
 struct traffic *js_traffic_new(slice owner, slice stream);
 /* [its loop] Returns the js_stream_key of the group's stream, or JS_NO_STREAM for the meta group. */
 uint64_t js_traffic_stream(const struct js_wire *, const struct raft_group *);
@@ -86,7 +85,6 @@ void js_traffic_recheck(struct js_cluster *);
 
 struct peer_table;
 
-/* Creates a table that contains only this server. */
 struct peer_table *js_peers_new(struct js_cluster *);
 /* [API loop] Subscribes to the servers' events. Returns false if a subject is invalid; some subscriptions may
  * exist then. */
@@ -171,7 +169,7 @@ enum {
     REPORT_AT_LIMIT = 8,
     /* The server's disk has recently refused a write, or hung. This implies REPORT_TROUBLE. */
     REPORT_FAILED = 16,
-    REPORT_NO_MEMORY = 32, /* The server has no memory for another stream or consumer. */
+    REPORT_NO_MEMORY = 32,
 };
 
 /* A server's report about its own fitness. It is immutable once it is in the table of servers. */
@@ -330,7 +328,7 @@ void js_identity_send_hello_before(struct js_cluster *, slice subject);
 bool js_identity_admits(const struct js_cluster *, const struct internal_msg *);
 /* Repeats requests and lets hellos expire. Call it once a second with the meta group's status. */
 void js_identity_tick(struct js_cluster *, const struct raft_status *);
-/* Sends this server's cluster ID and history (cluster_id.c), if the meta group is open. */
+/* Sends a hello with this server's cluster ID and history (cluster_id.c), if the meta group is open. */
 void js_identity_announce_cluster_id(struct js_cluster *);
 
 /* ---- member_names.c: the names of the other servers; all on the API loop ---- */
@@ -386,7 +384,7 @@ struct js_generations {
     size_t count;
     uint64_t own;            /* the durable generation of this volume */
     uint64_t stated;         /* the highest generation that others know of this volume, if above `own` */
-    uint64_t accepted;       /* the value of `stated` for which the affected streams are durably marked */
+    uint64_t accepted;       /* the value of `stated` for which the affected streams have marker files */
     atomic_bool has_changed; /* [any] The generation has to grow. */
     bool is_lasting; /* The next raise increments the generation's upper half, which other members store. */
     int64_t grows_at, reply_at;
@@ -446,7 +444,6 @@ bool js_restarts_has_member_diverged(const struct js_cluster *, slice part);
 uint64_t js_restarts_earliest_start_after_term(slice part, uint64_t term);
 /* Returns the bytes of a hello that follow its list of restarts. */
 slice js_restarts_skip_encoded_history(slice part);
-/* Returns the term of the last recorded restart, or 0. */
 uint64_t js_restarts_newest_term(const struct js_cluster *);
 
 /* ---- meetings.c: the starts of a quorum that have not led to a meta leader; all on the API loop ---- */
@@ -454,11 +451,11 @@ uint64_t js_restarts_newest_term(const struct js_cluster *);
 enum { JS_MEETINGS_HEAD = 20, JS_MEETING_SIZE = 24, JS_MEETINGS_MAX = RAFT_PEERS_MAX * JS_MEETING_SIZE };
 
 struct js_meetings {
-    uint64_t claim;   /* The earliest clock in this server's last startup quorum; 0 once a leader is known. */
-    bool has_met;     /* This server has recorded a quorum since its start. */
+    uint64_t claim;   /* The earliest clock in this server's last meeting; 0 once a meta leader is known. */
+    bool has_met;     /* This server has recorded a meeting since its start. */
     bool was_claimed; /* `claim` was recorded before this server's start. */
     size_t len;
-    uint8_t list[JS_MEETINGS_MAX]; /* The last quorum that each member has recorded after a start. */
+    uint8_t list[JS_MEETINGS_MAX]; /* The last meeting that each member has recorded. */
 };
 /* Reads the file. Returns 0 or -errno. */
 int js_startup_quorums_load(struct js_cluster *);
@@ -467,11 +464,11 @@ void js_startup_quorums_on_meta_leader(struct js_cluster *);
 /* Writes the last part of a hello, which has at most JS_MEETINGS_HEAD + JS_MEETINGS_MAX bytes, and returns
  * its size. */
 size_t js_startup_quorums_encode(const struct js_cluster *, uint8_t *out);
-/* Compares a member's startup quorums with ours, and sets `meets` and `last_term`. Sets `branched` if only
- * one side knows of a start that elected no meta leader, and the member's terms could lose against ours. */
+/* Compares a member's meetings with ours, and sets `meets` and `last_term`. Sets `branched` if only one side
+ * knows of a start that elected no meta leader, and the member's terms could lose against ours. */
 void js_startup_quorums_compare_with_member(const struct js_cluster *, struct js_hello *, slice restarts);
-/* Merges the startup quorums that a member's hello lists. The caller must have stored that hello. Returns
- * true if this server has recorded a new quorum of its own, which the caller must announce. */
+/* Merges the meetings that a member's hello lists. The caller must have stored that hello. Returns true if
+ * this server has recorded a new meeting of its own, which the caller must announce. */
 bool js_startup_quorums_merge_from_member(struct js_cluster *, slice part);
 /* Adopts the list of restarts in the leader's hello, which may be empty. This server must be current. */
 void js_startup_quorums_adopt_from_leader(struct js_cluster *, slice part);

@@ -44,7 +44,6 @@ static slice own_startup_quorum_records(const struct js_cluster *c)
     return slice_make(c->meetings.list, c->meetings.len);
 }
 
-/* Finds the list of meetings in a hello. Returns false if there is none. */
 static bool parse_startup_quorum_records(slice part, slice *list)
 {
     const size_t len = part.len >= PART_LIST ? (size_t)get_u32(part.ptr + PART_COUNT) * JS_MEETING_SIZE : 0;
@@ -53,7 +52,7 @@ static bool parse_startup_quorum_records(slice part, slice *list)
     return valid;
 }
 
-/* Returns one field of the server's record in the list of meetings, or 0 if the list has none. */
+/* Returns 0 if the list has no meeting of that server. */
 static uint64_t startup_quorum_field_of_server(slice list, raft_id server, size_t field)
 {
     for (size_t at = 0; at < list.len; at += JS_MEETING_SIZE) {
@@ -87,7 +86,7 @@ static void put(struct js_meetings *m, const struct raft_peers *members, const u
     memcpy(m->list + m->len - JS_MEETING_SIZE, meeting, JS_MEETING_SIZE);
 }
 
-static bool is_term_jump_after(uint64_t term, uint64_t earlier)
+static bool has_restart_between_terms(uint64_t term, uint64_t earlier)
 {
     return term > earlier && term - earlier > RAFT_TERM_LEAP;
 }
@@ -96,18 +95,18 @@ static bool is_term_jump_after(uint64_t term, uint64_t earlier)
 
 struct attendance {
     uint32_t count;
-    uint64_t reached, clock; /* The highest term of a last entry, and the lowest clock. */
+    uint64_t reached, clock; /* The members' highest last-entry term, and earliest clock. */
 };
 
 /* Counts this server and the members present, unless their last term shows a restart after `limit`. */
-static struct attendance count_starting_members_up_to_term(const struct js_cluster *c,
-                                                           const struct raft_status *s, uint64_t limit)
+static struct attendance count_meeting_participants(const struct js_cluster *c, const struct raft_status *s,
+                                                    uint64_t limit)
 {
     const struct js_restarts *r = &c->restarts;
     struct attendance a = {1, s->pterm, r->unled != 0 && r->unled < r->started ? r->unled : r->started};
     for (size_t i = 0; i < c->identity.count; i++) {
         const struct js_hello *h = &c->identity.hellos[i];
-        if (!h->meets || h->until <= c->api_loop->now || is_term_jump_after(h->last_term, limit))
+        if (!h->meets || h->until <= c->api_loop->now || has_restart_between_terms(h->last_term, limit))
             continue;
         a.count++;
         a.reached = h->last_term > a.reached ? h->last_term : a.reached;
@@ -123,16 +122,16 @@ static bool record_startup_quorum(struct js_cluster *c, const struct raft_status
     struct js_meetings *m = &c->meetings;
     if (s->had_leader || s->pindex == 0)
         return false;
-    struct attendance a = count_starting_members_up_to_term(c, s, s->pterm);
+    struct attendance a = count_meeting_participants(c, s, s->pterm);
     const bool claims_again = a.count > 1 && a.count < s->quorum && m->claim == 0;
     if (claims_again)
         m->claim = a.clock;
     if (a.count < s->quorum)
-        a = count_starting_members_up_to_term(c, s, UINT64_MAX);
+        a = count_meeting_participants(c, s, UINT64_MAX);
     if (a.count < s->quorum ||
         (m->has_met &&
-         !is_term_jump_after(startup_quorum_field_of_server(own_startup_quorum_records(c), c->self, REACHED),
-                             a.reached)))
+         !has_restart_between_terms(
+             startup_quorum_field_of_server(own_startup_quorum_records(c), c->self, REACHED), a.reached)))
         return claims_again;
     uint8_t meeting[JS_MEETING_SIZE];
     uint32_t random;
@@ -190,16 +189,18 @@ void js_startup_quorums_compare_with_member(const struct js_cluster *c, struct j
                                  lacks_startup_quorum_of_server(own, list, c->self) &&
                                  lacks_startup_quorum_of_server(list, own, h->server);
     h->last_term = get_u64(part.ptr + PART_TERM);
-    h->branched |= h->leader == 0 && claim != 0 && !is_term_jump_after(claim, restart) &&
-                   is_term_jump_after(restart, startup_quorum_field_of_server(list, h->server, REACHED)) &&
-                   startup_quorum_field_of_server(list, h->server, MARK) !=
-                       startup_quorum_field_of_server(own, h->server, MARK);
-    h->branched |= m->was_claimed && lacks_startup_quorum_of_server(own, list, c->self) &&
-                   (is_term_jump_after(m->claim, js_restarts_earliest_start_after_term(restarts, reached)) ||
-                    (claims_conflict && is_term_jump_after(m->claim, claim)));
-    /* Counting a server that lacks our claimed meeting would overwrite the evidence of the rollback. */
-    h->meets = !h->branched && !(claims_conflict && is_term_jump_after(claim, m->claim)) &&
-               (m->claim == 0 || !is_term_jump_after(h->last_term, reached) ||
+    h->branched |=
+        h->leader == 0 && claim != 0 && !has_restart_between_terms(claim, restart) &&
+        has_restart_between_terms(restart, startup_quorum_field_of_server(list, h->server, REACHED)) &&
+        startup_quorum_field_of_server(list, h->server, MARK) !=
+            startup_quorum_field_of_server(own, h->server, MARK);
+    h->branched |=
+        m->was_claimed && lacks_startup_quorum_of_server(own, list, c->self) &&
+        (has_restart_between_terms(m->claim, js_restarts_earliest_start_after_term(restarts, reached)) ||
+         (claims_conflict && has_restart_between_terms(m->claim, claim)));
+    /* A server that lacks our last meeting must not count: a new meeting would hide the rollback. */
+    h->meets = !h->branched && !(claims_conflict && has_restart_between_terms(claim, m->claim)) &&
+               (m->claim == 0 || !has_restart_between_terms(h->last_term, reached) ||
                 startup_quorum_field_of_server(list, c->self, MARK) ==
                     startup_quorum_field_of_server(own, c->self, MARK));
 }
@@ -217,7 +218,7 @@ bool js_startup_quorums_merge_from_member(struct js_cluster *c, slice part)
         if (server == c->self ||
             get_u64(meeting + MARK) <=
                 startup_quorum_field_of_server(own_startup_quorum_records(c), server, MARK) ||
-            is_term_jump_after(js_restarts_newest_term(c), get_u64(meeting + REACHED)) ||
+            has_restart_between_terms(js_restarts_newest_term(c), get_u64(meeting + REACHED)) ||
             !is_among(&s.peers, server))
             continue;
         put(&c->meetings, &s.peers, meeting);

@@ -73,7 +73,6 @@ static inline bool js_peer_is_available(const struct js_peer *p)
     return p != NULL && p->online && !p->lame_duck;
 }
 
-/* Returns whether the server is available and supports leadership handovers. */
 static inline bool js_peer_takes_handovers(const struct js_peer *p)
 {
     return js_peer_is_available(p) && p->is_midge;

@@ -67,7 +67,7 @@ static void drop_old_restarts(struct js_restarts *r, size_t bytes)
     r->len -= bytes;
 }
 
-/* Returns whether every member has entries of this leader's term, and so shares our history. */
+/* A member that has entries of this leader's term shares our history. */
 static bool all_members_have_this_term(const struct raft *raft, const struct raft_status *s)
 {
     struct raft_peer_status p;
@@ -122,7 +122,6 @@ size_t js_restarts_encode_history(const struct js_cluster *c, uint8_t *out)
     return 1 + c->restarts.len;
 }
 
-/* Finds the list of restarts in a hello. Returns false if there is none. */
 static bool parse_restart_history(slice part, slice *list)
 {
     const size_t len = part.len > 0 ? (size_t)part.ptr[0] * JS_RESTART_SIZE : 0;

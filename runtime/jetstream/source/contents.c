@@ -10,8 +10,8 @@
 
 #include <midge/headers.h>
 
-/* After a report of the origin has differed from the mirror, this many must match. Both streams expire
- * messages by their own timers, and each change of the mirror's subscription can lose a get in flight. */
+/* After a mismatch, this many of the origin's reports must match before the mirror serves gets. Both streams
+ * expire messages by their own timers, and each change of the mirror's subscription can lose a get. */
 #define AGREEMENTS 3
 #define REPORT_AGE (3 * NS_PER_SECOND) /* An older report is ignored while the origin is reachable. */
 #define GAPS_MAX   4096                /* The most ranges of removed sequences that one comparison visits. */

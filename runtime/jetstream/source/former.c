@@ -17,7 +17,7 @@
  *   IDENTITY           The origin's first record holds for all.
  *   IDENTITY = RUNS    The first record, valid only up to the end of the last common server run, if any.
  *   IDENTITY RUNS      A later record needs a common run.
- *   IDENTITY ! MARK    A record after a rollback within one run needs that marker (stream/runs.h).
+ *   IDENTITY ! MARK    A record after a rollback within one run needs the marker MARK (stream/runs.h).
  *   IDENTITY ?         This only notes such a rollback. `copied.latest` is the last marker, or 0.
  */
 struct former {
@@ -117,7 +117,7 @@ void former_record(struct upstream *in, slice identity)
     const slice doubt = make_key(doubt_text, identity, " ?", SLICE_EMPTY);
     const bool had_doubt = find_former(in, doubt, &f);
     const slice key = choose_former_origin_key(in, identity, had_doubt ? &f : NULL, text);
-    /* After a rollback within one server run, as of a whole machine, both histories list the same runs. */
+    /* The list of server runs cannot reveal a rollback within one server run, so that needs a marker. */
     const bool doubts =
         slice_eq(identity, codec_out_slice(&in->offered)) && (had_doubt || in->check.runs == RUNS_UNKNOWN);
     in->mark = doubts ? new_rollback_marker(in) : 0;
@@ -145,8 +145,8 @@ bool former_erase(const struct sourcing *s, slice name)
 
 /* Returns the copied range that a record updates, or NULL if the record does not apply to a backup with these
  * `runs` and `marks`. `rest` is its key after the identity. Lowers *last to the last common sequence. */
-static struct copied_range *copied_range_for_record(struct upstream *in, slice rest, slice runs, slice marks,
-                                                    uint64_t *last)
+static struct copied_range *select_range_for_backup_record(struct upstream *in, slice rest, slice runs,
+                                                           slice marks, uint64_t *last)
 {
     uint64_t common = UINT64_MAX;
     slice tail = rest;
@@ -168,7 +168,7 @@ void former_note_backup(struct upstream *in, slice identity, uint64_t last, slic
         uint64_t common = last;
         if (!slice_eq(source_take_word(&f.key), identity))
             continue;
-        struct copied_range *best = copied_range_for_record(in, f.key, runs, marks, &common);
+        struct copied_range *best = select_range_for_backup_record(in, f.key, runs, marks, &common);
         f.copied.seq = common < f.copied.seq ? common : f.copied.seq;
         if (best != NULL && f.copied.seq > best->seq)
             *best = f.copied;

@@ -109,7 +109,7 @@ void handovers_free(struct sourcing *s)
     free(s->handovers.items);
 }
 
-/* Returns the origin's handover, which is created if necessary. A finished one loses its predecessors. */
+/* Finds or creates the origin's handover. If that had finished, its list of replaced sources is emptied. */
 static struct handover *open_handover(struct sourcing *s, slice origin)
 {
     struct handover *h = names_get(&s->handovers, origin);

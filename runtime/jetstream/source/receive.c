@@ -72,7 +72,7 @@ static slice with_time(struct sourcing *s, slice hdr, int64_t time)
 
 /* Returns the headers with their final empty line if a file store would refuse them without it. `hdr` must be
  * the result of without_origin_headers. */
-static slice with_final_empty_line(struct sourcing *s, slice hdr, slice data)
+static slice terminate_header_block(struct sourcing *s, slice hdr, slice data)
 {
     struct codec_out *out = &s->hdr[1];
     if (s->config->storage != STORE_FILE || hdr.len == 0 || !record_headers_end_elsewhere(hdr, data))
@@ -141,12 +141,12 @@ static enum stream_applied store(struct upstream *in, const struct codec_ack_rep
     slice hdr = without_origin_headers(s, kind, l->hdr);
     struct origin_times times = {0};
     if (mirror) {
-        hdr = with_final_empty_line(s, hdr, l->data);
+        hdr = terminate_header_block(s, hdr, l->data);
     } else {
         bool is_copy = msg_header(hdr, SLICE_LIT("Nats-Stream-Source")).len > 0;
         hdr = with_time(s, with_source(in, hdr, r->stream_seq, l->subject),
                         upstream_time_to_record(in, r->timestamp, now));
-        /* Only a message that was itself copied from another stream can be part of a cycle. */
+        /* Only a message that the origin had itself copied from a stream needs the check for a cycle. */
         const struct stream_message m = {.subject = l->subject, .hdr = hdr, .data = l->data};
         s->path.len = 0;
         if (is_copy && has_memory(s) &&

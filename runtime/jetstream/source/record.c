@@ -99,7 +99,7 @@ static bool record_standing(const struct upstream *in)
     return record(in, FACT_STANDING, slice_make(value, len));
 }
 
-static struct contents load_origin_comparison(const struct stream *stream)
+static struct contents load_mirror_origin_differences(const struct stream *stream)
 {
     const struct fact *f = facts_get(stream_facts(stream), FACT_STANDING, SLICE_EMPTY);
     struct byte_reader r = byte_reader_of(f != NULL ? f->value : SLICE_EMPTY);
@@ -108,7 +108,7 @@ static struct contents load_origin_comparison(const struct stream *stream)
                              .holds_removed = (bits & HOLDS_REMOVED) != 0};
 }
 
-/* The origin's server runs are recorded last: an outdated list only makes a source resume too early. */
+/* Call this after the other records: an outdated list only makes a source resume too early. */
 static bool record_origin_server_runs(const struct upstream *in)
 {
     return in->check.step != CHECK_DONE || record(in, FACT_RUNS, codec_out_slice(&in->runs));
@@ -141,8 +141,8 @@ void upstream_record(struct upstream *in)
         in->unrecorded = !record_position(in) || !record_attachment(in) || !record_origin_server_runs(in);
 }
 
-/* A server that records no positions may have operated this source, and the copied messages may be gone. Like
- * that server, the source then resumes at the time of the stream's last message. */
+/* A Go server, which records no positions, may have operated this source, and the copied messages may be
+ * gone. Like that server, the source then resumes at the time of the stream's last message. */
 static void take_baseline(struct upstream *in)
 {
     struct stream *stream = in->all->options.stream;
@@ -163,7 +163,7 @@ void upstream_locate(struct upstream *in)
     if (!in->placed) {
         superseded_recover(in, &a);
         in->rival.yields = a.yields;
-        in->contents = load_origin_comparison(stream);
+        in->contents = load_mirror_origin_differences(stream);
         in->complete = (standing_of(stream) & COMPLETE) != 0;
         in->origin_absent = sourcing_is_cut_off(stream);
     }

@@ -206,8 +206,7 @@ static void put_headers(const struct upstream *in, struct codec_out *hdr)
     codec_headers_end(hdr);
 }
 
-/* Appends the subject "PREFIX<stream>[.<consumer>[.<filter>]]", with the origin's external API prefix if it
- * has one. */
+/* Appends "PREFIX<stream>[.<consumer>[.<filter>]]", using the origin's external API prefix if it has one. */
 static void put_request_subject(const struct upstream *in, const char *prefix, slice consumer, slice filter,
                                 struct codec_out *to)
 {

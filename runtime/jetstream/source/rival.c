@@ -60,9 +60,9 @@ void rival_explain(struct upstream *in)
         (int)in->consumer.len, (const char *)in->consumer.ptr);
 }
 
-/* Returns true if a deposed leader of this stream may be the consumer's reader. A site that was made from an
- * image of this one has the same identity too. */
-static bool reader_may_be_this_stream(const struct sourcing *s, const struct settings *consumer)
+/* Returns true if a deposed leader of this stream may be reading the consumer. A copy of this server that was
+ * started from a disk image has the same identity, so it cannot be told apart. */
+static bool may_be_read_by_own_old_leader(const struct sourcing *s, const struct settings *consumer)
 {
     char own[HASH_LEN];
     slice owner = js_metadata_get(&consumer->metadata, OWNER_KEY);
@@ -79,7 +79,7 @@ void rival_on_info(struct upstream *in, const struct sourcing_msg *m, int64_t no
     upstream_unsubscribe(in, &in->answers);
     if (!js_document_read(&progress_table, &p, m->data, false, &why))
         return;
-    bool exists = p.name.len > 0, overlaps = reader_may_be_this_stream(s, &p.config);
+    bool exists = p.name.len > 0, overlaps = may_be_read_by_own_old_leader(s, &p.config);
     uint64_t delivered = p.delivered.consumer_seq, acked = p.ack_floor.consumer_seq,
              replies = p.midge_replies;
     js_document_free(&progress_table, &p);

@@ -94,7 +94,7 @@ static void compare(struct upstream *in, slice known, slice offered)
         in->check.runs = in->check.common == UINT64_MAX ? RUNS_UNKNOWN : RUNS_SHARED;
 }
 
-/* A backup of the origin may hold messages that the origin lost in a rollback before the source read them. */
+/* A backup may hold messages that the origin lost in a rollback, and that the source must still copy. */
 static void compare_backup_server_runs(struct upstream *in, slice known, slice offered)
 {
     struct origin_check *k = &in->check;

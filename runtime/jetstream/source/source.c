@@ -217,8 +217,8 @@ static bool same_start(const struct stream_source *a, const struct stream_source
            (!a->has_opt_start_time || js_time_cmp(a->opt_start_time, b->opt_start_time) == 0);
 }
 
-/* Marks the upstream of a configured mirror or source as wanted, after creating it if necessary. Of two equal
- * sources only the first counts. Returns false if it cannot be created. */
+/* Marks the upstream of a configured mirror or source as wanted. Of two equal sources only the first counts.
+ * Returns false if the upstream cannot be created. */
 static bool keep_or_add_upstream(struct sourcing *s, const struct stream_source *c, bool mirror, int64_t now)
 {
     SCOPED_OUT name = MUST_OUT;
@@ -353,8 +353,7 @@ static int by_origin(const void *a, const void *b)
                      (*(struct upstream *const *)b)->config->name);
 }
 
-/* Sets shares_origin of every upstream. An upstream whose consumer gets another name as a result requests a
- * new consumer. */
+/* Sets shares_origin of every upstream. If that renames an upstream's consumer, it requests a new one. */
 static void find_shared_origins(struct sourcing *s, int64_t now)
 {
     size_t n = s->by_name.count;

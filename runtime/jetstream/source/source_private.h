@@ -65,8 +65,8 @@ struct origin_check {
     uint64_t shared; /* the last sequence of the backup from which the origin was restored, or 0 */
     bool adjoins;    /* the origin's first newer message is the one after the position */
     bool probe_timed_out;
-    /* What the origin's list of server runs shows (runs.c). With RUNS_SHARED, the origin has the known
-     * history through `common`. */
+    /* Whether the origin's list of server runs shares an entry with the recorded list (runs.c). With
+     * RUNS_SHARED, the origin still has the same messages through sequence `common`. */
     enum { RUNS_UNKNOWN, RUNS_SHARED, RUNS_FOREIGN } runs;
     uint64_t common;
     /* The copied messages of a former origin that a restore has brought back. */
@@ -104,11 +104,11 @@ struct rival {
 
 /* How a mirror's messages compare with those that its origin still has (contents.c). */
 struct contents {
-    uint64_t first;     /* The origin has removed the mirror's messages below this sequence; or 0. */
+    uint64_t first;     /* The origin has removed all messages below this sequence; or 0. */
     bool holds_removed; /* The origin has also removed later messages that the mirror holds. */
-    unsigned doubts; /* The number of further reports that must match before the mirror serves gets again. */
-    bool has_report; /* The origin has sent a report. */
-    int64_t reported_at; /* The time of the origin's last report. */
+    unsigned doubts;
+    bool has_report;
+    int64_t reported_at;
 };
 
 struct upstream {
@@ -177,7 +177,7 @@ struct upstream {
     bool unawaited;  /* before `attached_at`, the origin may have dropped messages for lack of its consumer */
     /* The source's opt_start_seq referred to an origin that has been replaced, and no longer applies. */
     bool start_is_spent;
-    bool began_at_start; /* `start` is the sequence before the source's opt_start_seq. */
+    bool began_at_start; /* A stream update added the source, so no other server has operated it. */
     bool is_added;       /* An update has added the source, so no other server has operated it. */
     bool ignores_probes; /* The origin's last reply came to a request that followed a timed-out probe. */
     const char *full;    /* the limit of this stream that refused the last message, or NULL */
@@ -256,8 +256,7 @@ bool upstream_delete_subject(const struct upstream *, const struct stream_config
 /* Sends a delete request on the subject, and does not await its reply. */
 void source_send_delete(const struct sourcing *, slice subject);
 
-/* Sends an empty request on the subject. Returns the subscription for its reply, or NULL for an invalid
- * subject and for tag 0. */
+/* Sends an empty request. Returns the subscription for its reply, or NULL for an invalid subject or tag 0. */
 void *source_request(const struct sourcing *, slice subject, uint32_t tag);
 /* Returns whether an API reply is a success, or an error that a repetition would get too. */
 bool source_reply_is_final(slice reply);
@@ -338,8 +337,8 @@ void handovers_settle(struct sourcing *, bool leaving, int64_t now);
  * handovers_on_reply handles them. */
 #define DELETE_TAGS UINT32_C(0xffff0000)
 void handovers_on_reply(struct sourcing *, const struct sourcing_msg *);
-/* Takes over the start position of a replaced source that never attached, whose backlog is still due. If that
- * source's opt_start_seq had ceased to apply, it does not apply to this upstream either. */
+/* Makes the upstream start where a replaced source that never attached would have started. If that source's
+ * opt_start_seq had ceased to apply, it does not apply to this upstream either. */
 void handover_inherit(struct upstream *);
 /* Reads the old positions again, because the stream has lost messages. */
 void handovers_locate(struct sourcing *);

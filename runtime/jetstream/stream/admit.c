@@ -76,8 +76,8 @@ static uint64_t count_in_flight(const struct inflight *f, slice subject)
     return s == NULL ? 0 : s->msgs;
 }
 
-/* Returns whether a message that finds no room should wait, because the messages in flight may replace stored
- * ones and so leave room. A fast batch has counted its message, and so cannot wait. */
+/* A message that finds no room may wait, because the messages in flight may replace stored ones. A message of
+ * a fast batch cannot wait, because the batch has already counted it. */
 static bool should_wait_for_in_flight_to_free_room(const struct incoming *d)
 {
     char text[FAST_REPLY_MAX];
@@ -131,7 +131,7 @@ static enum verdict admit_limits(struct incoming *d)
     return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(rc));
 }
 
-/* A trace-only message does not reach the append, which would check the account's and the stream's limits. */
+/* A trace-only message is never appended, so the account's and the stream's limits are checked here. */
 static enum verdict check_limits_for_trace_only_message(struct incoming *d)
 {
     if (!d->entry->trace_only || policy_skips(d))
@@ -169,9 +169,9 @@ enum {
     CLIENTS = 16 /* not for a message from a source, a schedule or the stream itself */
 };
 
-/* The rules that admit a message, for the direct and the staged path. The first refusal is the reply, so a
- * rule has two rows where the Go server's order differs between the paths. tests/programs/test_recipes.py
- * requires a comment on other one-path rows. */
+/* The admission checks, for messages that are stored directly and for staged ones. The first refusal is the
+ * reply, so a check has two rows where the Go server's order differs between those paths.
+ * tests/programs/test_recipes.py requires a comment on any other row that is for one path only. */
 static const struct rule {
     enum verdict (*check)(struct incoming *);
     int when;
@@ -186,7 +186,7 @@ static const struct rule {
     {admit_ttl, STAGED | HEADERS | CLIENTS}, /* direct: rule_ttl, just before the append */
     /* The retry of a stored message expects an outdated sequence, so its ID is checked first. */
     {admit_id, BOTH | HEADERS},
-    {rule_tier, BOTH},
+    {refuse_if_store_is_behind_tier, BOTH},
     {rule_no_source, STAGED | HEADERS | CLIENTS},
     {rule_counter, STAGED},
     {admit_last_seq, STAGED | HEADERS},

@@ -230,7 +230,6 @@ static enum stream_applied refused_by_rule(struct stream *s, const struct incomi
     return own ? handle_store_error(s, d, STORE_NO_MEMORY) : reply_refusal(s, d);
 }
 
-/* Returns true if the store must refuse the message at a limit with discard new. */
 static bool must_store_enforce_discard_new(const struct incoming *d)
 {
     if (d->admitted)

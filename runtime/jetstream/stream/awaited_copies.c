@@ -30,7 +30,7 @@ bool source_consumers_are_awaited(const struct stream *s)
     return source_consumers_are_absent(s) && s->leads;
 }
 
-/* Waits for those of the expected consumers that are absent, and frees the list `due`. */
+/* Frees `due`, the list of all expected consumers. */
 static void await_absent_consumers(struct stream *s, struct byte_buf due)
 {
     struct awaited_copies *a = &s->awaited_copies;
@@ -45,7 +45,7 @@ static void await_absent_consumers(struct stream *s, struct byte_buf due)
     a->names = absent;
 }
 
-static void sweep_if_no_consumer_is_awaited(struct stream *s, bool was_awaiting)
+static void resume_retention_if_wait_ended(struct stream *s, bool was_awaiting)
 {
     if (was_awaiting && !source_consumers_are_awaited(s) && s->config.retention != RETENTION_LIMITS)
         retention_sweep(s, 1);
@@ -73,7 +73,7 @@ void awaited_copies_refresh_consumer_list(struct stream *s)
         list_direct_consumers(&s->consumer_registry, &due);
     }
     await_absent_consumers(s, due);
-    sweep_if_no_consumer_is_awaited(s, was_awaiting);
+    resume_retention_if_wait_ended(s, was_awaiting);
 }
 
 void stream_await_source_consumers(struct stream *s, stream_copies_fn *list, void *ctx)
@@ -109,7 +109,7 @@ void awaited_copies_on_consumer_joined(struct stream *s, const struct consumer_c
     struct byte_buf due = a->names;
     a->names = (struct byte_buf){0};
     await_absent_consumers(s, due);
-    sweep_if_no_consumer_is_awaited(s, was_awaiting);
+    resume_retention_if_wait_ended(s, was_awaiting);
 }
 
 void awaited_copies_free(struct awaited_copies *a)

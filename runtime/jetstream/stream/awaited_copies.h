@@ -30,10 +30,8 @@ void stream_await_source_consumers(struct stream *, stream_copies_fn *, void *ct
 bool source_consumers_are_absent(const struct stream *);
 /* Returns true if this replica leads, and must keep its messages for such an absent consumer. */
 bool source_consumers_are_awaited(const struct stream *);
-/* Lists again which consumers of mirrors and sources are expected. */
 void awaited_copies_refresh_consumer_list(struct stream *);
-/* Repeats awaited_copies_refresh_consumer_list each second, because a mirror or source may go. Call it in
- * each turn. */
+/* Refreshes the list of expected consumers once a second, as a mirror may be deleted. Call it each turn. */
 void awaited_copies_turn(struct stream *, int64_t now);
 void awaited_copies_on_consumer_joined(struct stream *, const struct consumer_config *);
 void awaited_copies_free(struct awaited_copies *);

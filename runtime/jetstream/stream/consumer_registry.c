@@ -249,7 +249,7 @@ void stream_consumer_leave(struct stream *s, struct stream_consumer *who, bool d
         absent_note_consumer(s, who->config, true);
     m->count--;
     memmove(&m->list[at], &m->list[at + 1], (m->count - at) * sizeof(struct stream_consumer *));
-    /* In a work queue, a mirror's or source's consumer may have kept finished messages. */
+    /* In a work queue, a mirror's or source's consumer may have kept messages that others acknowledged. */
     bool kept_jobs = consumer_is_copier(who->config) && s->config.retention == RETENTION_WORKQUEUE;
     free(who);
     if (deleted && (s->config.retention == RETENTION_INTEREST || kept_jobs))
@@ -513,7 +513,7 @@ void registry_notify(struct stream *s, int64_t now)
     stream_report_removals(s, now);
     awaited_copies_turn(s, now);
     /* Consumers deliver nothing during the recovery. stream_open has already enforced the limits. */
-    s->view.visible = s->ready && !jobs_must_hide_from_consumers(s, now) ? stream_visible(s) : 0;
+    s->view.visible = s->ready && !jobs_is_initial_expiry_pending(s, now) ? stream_visible(s) : 0;
     if (s->tier != NULL && is_replicated(s))
         registry_assume_stored(&s->consumer_registry, s->view.visible);
     if (s->consumer_registry.with_matches != NULL)

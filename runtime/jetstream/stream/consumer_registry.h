@@ -84,7 +84,6 @@ struct consumer_registry {
     struct unmatched_jobs unmatched;
 };
 
-/* Initializes a zeroed registry. `seed` is random. */
 void registry_init(struct consumer_registry *, uint64_t seed);
 /* Takes a message out of `leaving`, or all of them for 0. */
 void registry_forget_leaving(struct consumer_registry *, uint64_t seq);
@@ -104,7 +103,6 @@ void registry_assume_stored(struct consumer_registry *, uint64_t last);
 /* Queues the removal of a message for registry_notify. Sequence 0 stands for a bulk removal.
  * `evicted` says that no request has caused it. */
 void registry_removed(struct consumer_registry *, uint64_t seq, slice subject, bool evicted);
-/* Returns true if a consumer's filter matches the subject. */
 bool registry_has_interest(struct consumer_registry *, slice subject);
 
 /* Calls `interrupted` of the holder, if there is one. */
@@ -118,7 +116,6 @@ void registry_purged(struct stream *, const struct stream_purged *, int64_t now)
 void registry_retention_changed(struct stream *);
 /* Notifies all consumers that the store now ends at `last`. */
 void registry_rewound(struct stream *, uint64_t last, int64_t now);
-/* Makes all backup leases lapse. */
 void retention_end_leases(struct consumer_registry *);
 /* Takes one bounded step of retention. Returns true if more work is ready. */
 bool retention_step(struct stream *);

@@ -281,7 +281,7 @@ static enum store_rc seek(struct stream *s, struct direct_get *g)
     return rc;
 }
 
-static bool is_forward_search(const struct get_request *r)
+static bool is_get_for_next_matching_msg(const struct get_request *r)
 {
     return r->has_start_time || r->next_by_subj.len > 0 || r->batch > 0;
 }
@@ -363,7 +363,7 @@ static enum store_rc advance(struct stream *s, struct direct_get *g, size_t budg
         switch (g->step) {
         case STEP_SEEK:
             rc = g->request.has_start_time ? seek(s, g) : STORE_OK;
-            if (g->seq < g->first && is_forward_search(&g->request))
+            if (g->seq < g->first && is_get_for_next_matching_msg(&g->request))
                 g->seq = g->first;
             break;
         case STEP_COUNT:

@@ -32,7 +32,7 @@ void stream_epochs_begin(struct stream *s, uint64_t term, uint64_t index)
     size_t n = put_uv(value, (uint64_t)all->group);
     n += put_uv(value + n, term);
     n += put_uv(value + n, index);
-    /* With a wrong clock, two histories can reach the same term. A random number tells them apart. */
+    /* With a wrong clock, two diverged logs can reach the same Raft term, so a random number is added. */
     n += put_uv(value + n, (uint32_t)hash_fold(s->facts.index.seed, FACT_EPOCH));
     n += put_uv(value + n, all->opened_term > 0 && all->newest > all->opened_term + RAFT_TERM_LEAP);
     (void)stream_record(s, FACT_EPOCH, slice_make(&oldest, 1), slice_make(value, n));

@@ -98,7 +98,7 @@ static bool lacks_room_for_marker(const struct stream *s, slice subject)
            (l->max_bytes > 0 && bytes > (uint64_t)l->max_bytes);
 }
 
-/* Removes the queued expired messages and stores their markers. */
+/* Removes the queued expired messages and stores their delete markers. */
 static void handle_expired(struct stream *s, enum survivors survivors, int64_t now)
 {
     SCOPED_BUF expired = s->expired;

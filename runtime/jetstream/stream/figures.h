@@ -15,7 +15,7 @@ struct stream_figures stream_figures_of(struct stream *);
 /* Returns the number of messages that match the filter. If the store would have to read its blocks for
  * that, it returns the number of all messages. */
 uint64_t stream_match_count_upper_bound(struct stream *, struct store_filter);
-/* Writes the member `state` with nothing but `midge_tier`, if the stream has a tier. */
+/* If the stream has a tier, writes a JSON member `state` that contains only `midge_tier`. */
 void stream_tier_state_write(struct stream *, struct codec_json_writer *);
 
 #endif

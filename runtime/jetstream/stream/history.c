@@ -208,7 +208,7 @@ bool history_matches_last_msg_id(slice last, slice id)
     return slice_eq(last, id) || (is_digest(last) && slice_eq(last, digest_of_id(id, text)));
 }
 
-static void set_erase_mark_to_last_write(struct stream *s)
+static void rewrite_history_once_durable(struct stream *s)
 {
     struct store_progress p;
     store_progress(s->store, &p);
@@ -233,7 +233,7 @@ void history_forget_erased_message(struct stream *s, uint64_t seq)
     }
     h->erased_first = h->erased_first != 0 && h->erased_first < seq ? h->erased_first : seq;
     h->erased_last = h->erased_last > seq ? h->erased_last : seq;
-    set_erase_mark_to_last_write(s);
+    rewrite_history_once_durable(s);
 }
 
 /* The removals of a rollup are durable by now, so recovery no longer needs the rollup's subject. */
@@ -249,7 +249,7 @@ static bool is_obsolete_after_erase(void *stream, const struct fact *f)
 static void purge_erased_messages_from_history(struct stream *s)
 {
     if (stream_is_removing(s))
-        set_erase_mark_to_last_write(s);
+        rewrite_history_once_durable(s);
     if (stream_is_removing(s) || !stream_is_durable(s, s->history.erased_mark))
         return;
     facts_prune(&s->facts, is_obsolete_after_erase, s);
@@ -318,7 +318,6 @@ enum store_rc stream_facts_read(struct stream *s, slice bytes, uint64_t last)
     return STORE_OK;
 }
 
-/* Returns true if the duplicate window may have the ID of a message that is gone. */
 static bool may_have_ids_of_removed_messages(const struct stream *s)
 {
     struct store_state st;

@@ -77,7 +77,6 @@ bool stream_restore_position(struct stream *, slice name, uint64_t seq, slice id
 void stream_write_duplicate_window(const struct stream *, uint64_t through, struct byte_buf *);
 /* Replaces the duplicate window by that of another replica. Returns the errors of msg_ids_read. */
 enum store_rc stream_read_duplicate_window(struct stream *, slice bytes);
-/* Returns whether the last Raft snapshot contained the duplicate window. */
 bool stream_has_msg_ids_from_snapshot(const struct stream *);
 /* Appends the sources.db that a backup carries, with the facts and the duplicate window. */
 void stream_backup_history(const struct stream *, struct byte_buf *);

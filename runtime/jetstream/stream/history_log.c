@@ -267,7 +267,6 @@ void history_log_turn(struct stream *s)
         store_notes_flush(s->history.store);
 }
 
-/* Returns true if the history holds only the list of server runs, and so no ID or subject of a message. */
 static bool history_has_only_server_runs(const struct stream *s)
 {
     return status_of(s).state == NOTES_OPEN && !s->history.has_noted_text && s->ids.count == 0;

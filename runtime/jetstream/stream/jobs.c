@@ -4,7 +4,7 @@
 #include "store/msg_ttl.h"
 
 #define PASS_STEP 256 /* The most messages that one step of a scan examines. */
-/* Each scan reads all overdue jobs again, so the pause before the next scan grows with their number. */
+/* Each scan rereads all messages older than max_age, so the pause between scans grows with their number. */
 #define REST_MIN     (200 * (NS_PER_SECOND / 1000))
 #define REST_PER_JOB (20 * (NS_PER_SECOND / 1000000))
 
@@ -15,7 +15,6 @@ static bool may_have_consumers_yet_to_join(const struct stream *s)
            m->unopened[0] != '\0' || absent_awaits_assignments(s);
 }
 
-/* Returns the first sequence that the consumer has yet to read. */
 static uint64_t first_seq_unread_by_consumer(const struct stream *s, const struct stream_consumer *c)
 {
     const struct consumer_state *state = c->ops->state(c->consumer);
@@ -67,7 +66,7 @@ void jobs_turn(struct stream *s, int64_t now)
         s->expire_at = stream_wall(s, now);
 }
 
-bool jobs_must_hide_from_consumers(const struct stream *s, int64_t now)
+bool jobs_is_initial_expiry_pending(const struct stream *s, int64_t now)
 {
     return !s->jobs.knows_consumers && !is_replicated(s) && has_overdue_message(s, now);
 }
@@ -86,7 +85,7 @@ static bool consumer_does_not_need_message(void *ctx, void *who)
     return !c->spares_jobs || search->seq < first_seq_unread_by_consumer(search->stream, c);
 }
 
-/* max_age may remove a message whose dead letter is complete, even if the message still blocks its key. */
+/* Once its dead letter is stored, max_age may remove a message, even one that blocks its key (stop_key). */
 static bool must_keep_for_dead_letter(const struct stream *s, const struct store_msg *m)
 {
     for (const struct stream_consumer *c = s->consumer_registry.with_dead_letters; c != NULL;

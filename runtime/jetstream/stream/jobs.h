@@ -33,14 +33,14 @@ uint64_t jobs_first_kept_from_expiry(void *stream);
 /* Expires the messages whose expiry was postponed until the opened stream's consumers had joined. */
 void jobs_turn(struct stream *, int64_t now);
 /* Returns true while consumers must see no messages, because some may have expired and await jobs_turn. */
-bool jobs_must_hide_from_consumers(const struct stream *, int64_t now);
+bool jobs_is_initial_expiry_pending(const struct stream *, int64_t now);
 /* Begins a scan of messages older than max_age, if needed. Call it when a message is due to expire. */
 void jobs_begin_overdue_scan(struct stream *, int64_t now);
 /* Takes one step of the scan of overdue messages. Returns true if more can be done at once. */
 bool jobs_overdue_scan_step(struct stream *, size_t budget, int64_t now);
 /* Returns true if max_age leaves this message in the stream until it has its dead letter. */
 bool stream_keeps_for_dead_letter(const struct stream *, const struct store_msg *);
-/* Returns the result of the leader's last scan. The count is 0 if the oldest overdue job has since gone. */
+/* Returns the result of the leader's last scan. The count is 0 if its oldest message has since gone. */
 struct overdue_jobs stream_overdue_jobs(const struct stream *);
 
 #endif

@@ -101,7 +101,7 @@ static enum long_step listing_step(struct long_task *task, size_t budget, int64_
     enum store_rc rc = l->subjects.complete ? STORE_OK : tiering_result(l->stream, list_subjects(l));
     if (rc == STORE_OK && !l->deleted.complete)
         rc = tiering_result(l->stream, list_deleted(l));
-    /* Each step checks the memory limit, because many listings can take turns and grow at once. */
+    /* Each step checks the memory limit, because many STREAM.INFO replies can be growing at once. */
     const size_t grown = l->subjects.text.len + l->deleted.text.len - before;
     if (!codec_out_ok(&l->subjects.text) || !codec_out_ok(&l->deleted.text) ||
         (rc == STORE_MORE && !memory_admits((struct memory_budget *)(uintptr_t)l->stream->options.memory,

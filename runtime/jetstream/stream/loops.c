@@ -56,8 +56,8 @@ bool loop_ends_republish(struct stream *s, const struct stream_message *m, int64
     return true;
 }
 
-/* Writes this stream's entry for the Midge-Path header, which names the stream and the subject. Streams of
- * several sites can share a name, and a stream created again can get its predecessor's messages back. */
+/* Writes this stream's entry for the Midge-Path header. The hash covers the domain and the creation time, so
+ * that another stream of the same name, or a recreated one, does not mistake the entry for its own. */
 static void mark_of(const struct stream *s, slice subject, char mark[MARK_LEN + 1])
 {
     const slice parts[] = {codec_out_slice(&s->domain), codec_out_slice(&s->account), s->config.name,

@@ -1,7 +1,7 @@
 /* loops.h: stops messages that keep returning to a stream through a republish, a push consumer or a source.
  *
  * Their copies would fill the stream, whose limits then remove or refuse other messages. A republish records
- * its path in the headers Nats-Stream. For the other two, each stream adds its mark to the header Midge-Path.
+ * its path in the headers Nats-Stream. For the other two, each stream adds an entry to the header Midge-Path.
  * All functions run on the stream's thread, and keep nothing. A stream warns at most once a minute. */
 #ifndef JETSTREAM_STREAM_LOOPS_H
 #define JETSTREAM_STREAM_LOOPS_H

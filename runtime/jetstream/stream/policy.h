@@ -26,7 +26,6 @@ struct stream_policy {
 /* Extracts the policy from a configuration. */
 struct stream_policy stream_policy_of(const struct stream_config *);
 
-/* Returns whether the configuration allows rollups, which each publish with headers must check. */
 static inline bool stream_allows_rollups(const struct stream_config *c)
 {
     return c->allow_rollup_hdrs && !c->deny_purge;

@@ -217,7 +217,7 @@ enum store_rc recover_lost_sequences(struct stream *s, int64_t now)
                                   : STORE_NO_MEMORY;
 }
 
-/* Returns true if the last message has ended a schedule, whose rollup is the FACT_ROLLUP named "\1". */
+/* The rollup that ends a schedule is recorded as the FACT_ROLLUP named "\1". */
 static bool has_last_message_ended_schedule(const struct stream *s)
 {
     const struct fact *f = facts_get(&s->facts, FACT_ROLLUP, SLICE_LIT("\1"));

@@ -5,7 +5,7 @@
 #include "store/format/seqset.h"
 #include "store/tail.h"
 
-/* The value of a fact is the consumer's name after its length, and then the subject. */
+/* The value of a FACT_REDRIVEN is the length of the consumer's name, that name, and then the subject. */
 bool redriven_copy_record_fact(struct incoming *d)
 {
     slice consumer = dead_copy_addressee(d->hdr);

@@ -19,7 +19,6 @@ bool redriven_copy_record_fact(struct incoming *);
 slice redriven_copy_consumer(const struct stream *, uint64_t seq);
 /* Implements consumer_stream.each_copy. */
 bool redriven_copies_each(void *stream, uint64_t first, uint64_t last, consumer_copy_fn *, void *ctx);
-/* Returns true for the FACT_REDRIVEN of a message that has left the stream. */
 bool redriven_copy_fact_is_obsolete(struct stream *, const struct fact *);
 /* Works like store_load_last, as if the stream had no redriven messages. */
 enum store_rc load_last_without_redriven(struct stream *, slice filter, struct store_msg *);

@@ -25,8 +25,8 @@ struct removal_request {
     stream_done_fn done;
     void *ctx;
     void (*repeat)(struct removal_request *, int64_t now);
-    /* The stream's last sequence at the first attempt. A rollback lowers it, because later messages get the
-     * lost sequences. */
+    /* The stream's last sequence at the first attempt. A rollback lowers it, as later sequences are reused.
+     */
     uint64_t through;
     bool has_begun; /* The request may have changed the store. */
     bool is_postponed;
@@ -62,7 +62,7 @@ static void fail(struct removal_request *r, const struct js_failure *why, uint64
     stream_wake(s, STREAM_NOW); /* The next turn schedules the maintenance that repeats the request. */
 }
 
-static void on_durable(void *request, const struct js_failure *why, uint64_t count)
+static void reply_to_completed_removal(void *request, const struct js_failure *why, uint64_t count)
 {
     if (why != NULL)
         fail(request, why, count);
@@ -93,7 +93,7 @@ void removals_retry_postponed(struct stream *s, int64_t now)
     }
 }
 
-void removals_after_rollback(struct stream *s, uint64_t last)
+void removals_clamp_to_last_seq(struct stream *s, uint64_t last)
 {
     for (struct removal_request *r = s->removal_requests; r != NULL; r = r->next)
         r->through = r->through < last ? r->through : last;
@@ -191,7 +191,7 @@ static void end_purge_attempt(struct stream *s, struct purge *p, enum store_rc r
     store_abandon(s->store, &p->cursor);
     p->cursor = (struct store_cursor){0};
     if (rc == STORE_OK) {
-        stream_when_durable(s, on_durable, p, p->purged_before + p->purged_now);
+        stream_when_durable(s, reply_to_completed_removal, p, p->purged_before + p->purged_now);
     } else {
         js_fail_text(&why, JS_ERR_STREAM_PURGE_FAILED, "%s", store_rc_text(rc));
         /* A purge that has begun may have removed any number of messages. */
@@ -199,8 +199,8 @@ static void end_purge_attempt(struct stream *s, struct purge *p, enum store_rc r
     }
 }
 
-/* Adds the last attempt's removals to the purged count, except those that a rollback has undone. The store
- * does not identify them, so other removals from the stream in the meantime may be counted too. */
+/* Leaves out the removals that a rollback has undone. The store does not identify them, so other removals
+ * from the stream in the meantime may be counted too. */
 static void add_last_attempt_to_purged_count(struct purge *p, const struct store_state *st)
 {
     const int64_t gone = (int64_t)(p->msgs - st->msgs) + (int64_t)(st->last - p->last);
@@ -391,7 +391,7 @@ static void attempt_deletion(struct removal_request *r, int64_t now)
     s->view.removal_mark = written(s);
     r->has_begun |= removed || written(s) != before;
     if (removed || (r->is_repeated && rc == STORE_OK)) {
-        stream_when_durable(s, on_durable, r, 1);
+        stream_when_durable(s, reply_to_completed_removal, r, 1);
         return;
     }
     if (why.error == JS_OK)

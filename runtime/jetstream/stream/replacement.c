@@ -44,7 +44,7 @@ bool replacement_adds_no_bytes(const struct incoming *d)
            message_size(kind, old.subject, old.hdr, old.data) + allowance;
 }
 
-/* Under a leader that is a Go server, every replica enforces the limits first, as that leader does. */
+/* If a Go server leads, every replica enforces the limits before the removal, to match that leader. */
 bool replacement_must_precede_limits(const struct incoming *d)
 {
     return d->hdr.len > 0 && d->entry->batch.len == 0 && schedule_ended_by(d).len > 0 &&

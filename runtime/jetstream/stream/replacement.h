@@ -17,7 +17,7 @@ struct incoming;
 
 bool replacement_adds_no_message(const struct incoming *);
 bool replacement_adds_no_bytes(const struct incoming *);
-/* Returns true if the message ends a schedule, and the limits must wait until that schedule is removed. */
+/* Returns true if the message ends a schedule, which must be removed before the limits are enforced. */
 bool replacement_must_precede_limits(const struct incoming *);
 
 #endif

@@ -73,7 +73,7 @@ bool republish_to(struct stream *s, slice subject, int64_t now, slice *to)
     if (s->mappings.republish == NULL || !s->leads || !transform_matches(s->mappings.republish, subject))
         return false;
     *to = map(s, s->mappings.republish, subject, &s->copy_subject);
-    /* delivery/api_guard.h keeps a republished message from reaching the API, and reports a problem. */
+    /* delivery/api_guard.h later stops, and reports, a republished message that would reach the API. */
     if (codec_subject_is_destination(*to) && !js_subject_is_internal(*to)) {
         assert(!s->options.asserts_effects || stream_has_effect(&s->config, EFFECT_PUBLISH, *to));
         return true;

@@ -119,7 +119,7 @@ enum verdict rule_expected_subject_seq(struct incoming *d)
     enum store_rc rc = d->s->tier != NULL ? tiering_last_seq_of_subject(d->s, subject, true, &last)
                                           : stream_last_of(d->s, subject, &last);
     if (rc == STORE_OK && last != want &&
-        redriven_copy_consumer(d->s, last).len > 0) { /* Gets omit a redriven message. */
+        redriven_copy_consumer(d->s, last).len > 0) { /* Direct gets omit redriven copies. */
         struct store_msg m;
         rc = load_last_without_redriven(d->s, subject, &m);
         last = rc == STORE_OK ? m.seq : 0;
@@ -301,7 +301,7 @@ static bool replaces_in_memory(const struct incoming *d)
                                                (c->max_bytes > 0 && bytes > (uint64_t)c->max_bytes));
 }
 
-static bool adds_to_file_index(const struct incoming *d)
+static bool is_new_subject_in_file_store(const struct incoming *d)
 {
     struct store_subject_state on = {0};
     if (d->s->config.storage != STORE_FILE || d->entry == NULL)
@@ -341,8 +341,8 @@ enum verdict rule_server_room(struct incoming *d)
     bool has_room = q->server_has_room(q->ctx, false) ||
                     (replaces_in_memory(d) && q->server_has_room(q->ctx, true)) ||
                     mqtt_hooks.stream.may_exceed_limit(d);
-    has_room =
-        has_room && (has_memory_for_subject_index(d) || !adds_to_file_index(d)) && has_memory_for_msg_id(d);
+    has_room = has_room && (has_memory_for_subject_index(d) || !is_new_subject_in_file_store(d)) &&
+               has_memory_for_msg_id(d);
     return has_room ? check_disk_room(d) : refuse(d, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 

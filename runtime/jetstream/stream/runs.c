@@ -25,7 +25,6 @@ static bool has_server_run(slice runs, uint32_t id)
     return runs.len > 0;
 }
 
-/* Returns the sequence after which the last server run began, or 0. */
 static uint64_t start_seq_of_last_server_run(slice runs)
 {
     uint64_t start = 0;
@@ -34,7 +33,7 @@ static uint64_t start_seq_of_last_server_run(slice runs)
     return start;
 }
 
-/* Returns the list `runs` with the server run `id` appended, unless it is listed. `runs` may be in `text`. */
+/* Appends the server run `id` unless the list already has it. `runs` may lie in `text`. */
 static slice with_server_run_appended(slice runs, uint32_t id, uint64_t start, char text[RUNS_TEXT_MAX])
 {
     if (has_server_run(runs, id))
@@ -52,8 +51,8 @@ struct epoch_run {
     uint32_t id;
 };
 
-/* Fills `runs` with the stream's epochs in their order, and returns their number. Those of an earlier Raft
- * group count too. */
+/* Fills `runs` with the stream's epochs (consumer/epochs.h), oldest first, and returns their number. Those of
+ * an earlier Raft group count too. */
 static size_t list_epochs(const struct stream *s, struct epoch_run runs[EPOCHS_KEPT])
 {
     size_t count = 0;
@@ -74,20 +73,20 @@ static size_t list_epochs(const struct stream *s, struct epoch_run runs[EPOCHS_K
     return count;
 }
 
-/* Returns the ID for the server run of a Raft group before its first epoch. */
+/* This ID stands for the time before the group's first stream epoch (consumer/epochs.h). */
 static uint32_t initial_server_run_id_of_group(const struct stream *s)
 {
     return (uint32_t)(s->view.epochs.group / 2);
 }
 
-/* Returns the ID of the server run that created an R1 stream. Unrecorded later runs share that ID. */
+/* Only for an R1 stream. Later server runs that were not recorded share this ID. */
 static uint32_t id_of_first_server_run(const struct stream *s)
 {
     return (uint32_t)hash_fold((uint64_t)s->options.created, FACT_RUNS);
 }
 
-/* Returns the recorded server runs, plus one for each Raft epoch since. Without a record, a replicated
- * stream's list begins with its group's ID, unless the group's first epoch may have been overwritten. */
+/* Returns the recorded server runs, plus one for each later stream epoch (consumer/epochs.h). Without a
+ * record, a replica's list begins with its group's ID, unless the first epoch may have been overwritten. */
 static slice list_past_server_runs(const struct stream *s, const struct fact *f, char text[RUNS_TEXT_MAX])
 {
     _Static_assert((EPOCHS_KEPT + 2) * RUN_MAX <= RUNS_TEXT_MAX, "the runs of all epochs fit");
@@ -127,7 +126,7 @@ static slice get_or_record_server_runs(struct stream *s, char text[RUNS_TEXT_MAX
     if (is_replicated(s) && s->view.epochs.group == 0)
         return SLICE_EMPTY;
     slice runs = is_replicated(s) ? list_past_server_runs(s, f, text) : with_current_server_run(s, f, text);
-    /* A replica needs no record yet, because it has its epochs. */
+    /* A replica may fail to record the list, which it can rebuild from its stream epochs. */
     return f != NULL || stream_record(s, FACT_RUNS, SLICE_EMPTY, runs) || is_replicated(s) ? runs
                                                                                            : SLICE_EMPTY;
 }

@@ -8,7 +8,8 @@
  * of replicas.
  *
  * A machine that is rolled back with its memory stays in its run. A source that notices this gives the stream
- * a random *mark*, by which it later recognizes the backups of the new history. The stream keeps the last 32.
+ * a random *marker*, by which it later recognizes the backups of the new history. The stream keeps the last
+ * 32.
  *
  * Owner thread: the stream's. The stream must be open, unless a comment says otherwise. */
 #ifndef JETSTREAM_STREAM_RUNS_H
@@ -27,20 +28,18 @@ void stream_mark_created_in_this_server_run(struct stream *);
 /* Writes the stream's server runs as the member midge_runs, for a source's consumer or a backup, and begins
  * the record if there is none. Writes nothing if the stream cannot record now. */
 void stream_write_server_runs(struct stream *, struct codec_json_writer *);
-/* Begins the record of the stream's server runs if there is none, so that the next backup has it. */
+/* Does nothing if the record exists. Otherwise the next backup will contain the new record. */
 void stream_begin_recording_server_runs(struct stream *);
 /* Records a source's rollback marker, unless it is empty or malformed, and writes the member midge_marks if
  * the stream has any. */
 void stream_record_and_write_rollback_markers(struct stream *, slice mark, struct codec_json_writer *);
 /* [any] Returns the text of a rollback marker, which lies in `text`. */
 slice runs_format_rollback_marker(uint32_t mark, char text[RUNS_MARK_LEN + 1]);
-/* [any] Returns true if `marks`, the value of midge_marks, has this rollback marker. */
 bool runs_has_rollback_marker(slice marks, slice mark);
-/* Returns true if the stream had server runs before its Raft group, and the group has no epoch after them. */
+/* Returns true if server runs predate the stream's Raft group, and no stream epoch follows them yet. */
 bool runs_must_start_new_raft_epoch(const struct stream *);
-/* [leader] Adds the epochs to the list of server runs, if any. Call it before an epoch replaces another. */
+/* [leader] Adds the stream epochs to an existing record of server runs. Call it before one is overwritten. */
 void runs_save_raft_epochs_in_record(struct stream *);
-/* Returns true if the next message has to record the present server run. */
 bool runs_record_is_due(struct stream *);
 /* Records the present server run if it is due, for history_begin. Returns false on allocation failure. */
 bool runs_record_current_server_run(struct incoming *);

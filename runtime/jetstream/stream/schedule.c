@@ -91,9 +91,9 @@ static int64_t next_transition(const struct schedule_zone *z, int64_t from, int6
     return to;
 }
 
-/* Sets `*next` to the first local time from `local` on that matches on its day, and returns true. Otherwise
- * it sets `*next` to the next midnight. */
-static bool match_on_day(const struct cron *c, int64_t local, int64_t *next)
+/* Sets `*next` to the first time from `local` until midnight that matches the pattern, and returns true. If
+ * there is none, it sets `*next` to that midnight. */
+static bool find_cron_match_before_midnight(const struct cron *c, int64_t local, int64_t *next)
 {
     struct tm t;
     int64_t day = floor_day(local);
@@ -105,7 +105,7 @@ static bool match_on_day(const struct cron *c, int64_t local, int64_t *next)
 }
 
 /* Returns the local time after the latest one that the zone's clocks have shown before `at`. */
-static int64_t first_new_local_time(const struct schedule_zone *z, int64_t at)
+static int64_t first_unrepeated_local_time(const struct schedule_zone *z, int64_t at)
 {
     int64_t last = at - 1, local = last + ahead(z, last);
     int32_t earlier = ahead(z, last - DAY);
@@ -128,10 +128,10 @@ static bool next_match(const struct cron *c, const struct schedule_zone *z, int6
     const bool names_hours = (c->hour & every_hour) != every_hour;
     for (int64_t from = after + 1; from - after <= DAY * 366 * (YEARS_MAX + 1);) {
         int32_t offset = ahead(z, from);
-        int64_t local = names_hours ? first_new_local_time(z, from) : from + offset;
-        bool matches = match_on_day(c, local, &local);
+        int64_t local = names_hours ? first_unrepeated_local_time(z, from) : from + offset;
+        bool matches = find_cron_match_before_midnight(c, local, &local);
         while (!matches && local <= from + offset) /* The skipped time crosses midnight. */
-            matches = match_on_day(c, local, &local);
+            matches = find_cron_match_before_midnight(c, local, &local);
         int64_t to = local - offset > from ? local - offset : from;
         if (ahead(z, to) != offset) {
             from = next_transition(z, from, to);

@@ -449,7 +449,7 @@ static void write_headers(struct codec_out *out, const struct store_msg *schedul
     uint8_t text[64];
     headers_read(&h, schedule->hdr);
     out->len = 0;
-    /* A sampled message loses the header that names its publisher, who did not choose this target. */
+    /* A sampled message loses its publisher's stamp, as that publisher did not choose the new subject. */
     copy_headers(out, from->hdr, from->seq == schedule->seq);
     add(out, HEADER_SCHEDULER, schedule->subject);
     add(out, HEADER_SCHEDULE_NEXT, next == STORE_TIME_NONE ? SLICE_LIT("purge") : time_text(text, next));

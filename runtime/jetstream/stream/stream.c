@@ -394,7 +394,7 @@ bool stream_roll_back(struct stream *s, int64_t now)
         return false;
     store_state(s->store, &st);
     history_undo(s, st.last);
-    removals_after_rollback(s, st.last);
+    removals_clamp_to_last_seq(s, st.last);
     if (!is_replicated(s) && (!history_log_after_failure(s) || recover_rollups(s) != STORE_OK))
         return false;
     recover_last_id(s, st.last);
@@ -416,7 +416,7 @@ bool stream_roll_back(struct stream *s, int64_t now)
     if (!s->rewound)
         s->view.lost_from = 0;
     /* No message was visible while the store was not loaded, and the consumers run before the next turn. */
-    s->view.visible = s->ready && !jobs_must_hide_from_consumers(s, now) ? stream_visible(s) : 0;
+    s->view.visible = s->ready && !jobs_is_initial_expiry_pending(s, now) ? stream_visible(s) : 0;
     store_finish_tail(store_local(s->store));
     return !s->rewound;
 }
@@ -456,9 +456,9 @@ static int64_t clock_for_msg_id_expiry(struct stream *s, int64_t wall)
     return s->clock_confirmed || stream_last_time(s) > wall ? wall : stream_last_time(s);
 }
 
-/* Returns how many of the oldest IDs may be dropped, in a stream that keeps IDs beyond its window. Each stays
- * for a duplicate window after later ones have displaced it, and after a restart. In that time MQTT marks the
- * QoS 2 messages that await a PUBREL (mqtt/upkeep/releases.c). */
+/* Counts the oldest IDs that may be dropped, in a stream that keeps IDs beyond its duplicate window. Each
+ * stays for one more window after later IDs have displaced it, and after a restart. In that time MQTT records
+ * which QoS 2 messages still await a PUBREL (mqtt/upkeep/releases.c). */
 static size_t count_droppable_msg_ids(struct stream *s, size_t most, int64_t time)
 {
     if (s->keeps_ids_since == 0 || s->keeps_ids_since > time)
@@ -613,7 +613,7 @@ void stream_set_wall_offset(struct stream *s, int64_t offset, int64_t now)
 {
     if (s->ids.count > 0 && offset != s->view.wall_offset)
         history_log_invalidate(s);
-    /* A replica with an unconfirmed clock does not shift its IDs, which have the leader's timestamps. */
+    /* A replica whose clock no quorum has confirmed keeps its IDs' timestamps, which are the leader's. */
     bool is_step = s->clock_confirmed || !is_replicated(s);
     msg_ids_shift(&s->ids, is_step ? offset - s->view.wall_offset : 0, now + offset);
     s->view.wall_offset = offset;

@@ -466,8 +466,7 @@ struct stream_get_request {
  * store's error. If *safe is false, the result depends on writes that are not durable, and the caller must
  * delay its reply with stream_when_durable. */
 enum store_rc stream_get(struct stream *, const struct stream_get_request *, struct store_msg *m, bool *safe);
-/* Calls `fn` after the store's next completed read from disk, so that it can repeat a call that returned
- * STORE_AGAIN. */
+/* Calls `fn` after the store's next completed disk read, to repeat a call that returned STORE_AGAIN. */
 void stream_when_ready(struct stream *, stream_done_fn fn, void *ctx);
 
 /* Serves a request on $JS.API.DIRECT.GET.<stream> (semantics 15). `subject` is the part of the request's
@@ -477,7 +476,6 @@ void stream_direct_get(struct stream *, const struct stream_message *request, co
 
 /* Returns the current configuration, whose contents stream_update replaces. */
 const struct stream_config *stream_config(const struct stream *);
-/* Returns the traits (config/stream_traits.h) of the stream's configuration. */
 const struct stream_traits *stream_traits(const struct stream *);
 int64_t stream_created(const struct stream *);
 

@@ -92,7 +92,7 @@ struct history_state {
     uint64_t noted_seq;
     int64_t noted_ts;
     /* The range of sequences in which messages have been erased since the history was last rewritten, or
-     * zeros. It is rewritten again when the store is durable up to `erased_mark`. */
+     * zeros. The history is rewritten once the durable watermark reaches `erased_mark`. */
     uint64_t erased_first, erased_last, erased_mark;
     bool has_snapshot_ids;
     bool gained_sources; /* see stream_gained_sources */
@@ -312,7 +312,7 @@ enum verdict refuse_no_memory(struct incoming *);
 
 /* Each rule checks one condition of semantics 1.4. Some also fill in or rewrite the message. */
 enum verdict rule_record_size(struct incoming *);
-enum verdict rule_tier(struct incoming *);
+enum verdict refuse_if_store_is_behind_tier(struct incoming *);
 enum verdict rule_sealed(struct incoming *);
 enum verdict rule_size(struct incoming *);
 enum verdict rule_header_size(struct incoming *);
@@ -567,10 +567,9 @@ void tiering_write(struct stream *, struct codec_json_writer *);
 enum store_rc remove_one(struct stream *, uint64_t seq, bool erase, struct js_failure *why, bool *removed);
 /* Takes one step of the oldest purge. Returns true if more work is ready. */
 bool purge_step(struct stream *, size_t budget, int64_t now);
-/* Makes another attempt at each postponed request. */
 void removals_retry_postponed(struct stream *, int64_t now);
 /* After a rollback, keeps postponed requests from removing new messages that reuse sequences after `last`. */
-void removals_after_rollback(struct stream *, uint64_t last);
+void removals_clamp_to_last_seq(struct stream *, uint64_t last);
 void removals_free(struct stream *);
 
 /* ---- bulk_removal.c ---- */

@@ -174,9 +174,9 @@ void stream_tier_watch_disk(struct stream *s)
 
 /* ---- messages ---- */
 
-/* Refuses a message while the tier has a later history than this store. The operator would otherwise have to
- * give up either this message or the later ones in the tier. */
-enum verdict rule_tier(struct incoming *d)
+/* Refuses a message while the tier has newer messages than this store. The operator would otherwise have to
+ * give up either this message or the newer ones in the tier. */
+enum verdict refuse_if_store_is_behind_tier(struct incoming *d)
 {
     enum store_rc rc = d->s->tier != NULL ? tier_check_publish_admission(d->s->tier) : STORE_OK;
     if (rc == STORE_AGAIN)

@@ -45,7 +45,7 @@ void unmatched_check_oldest_message(struct stream *s)
         unmatched_remember_subject(u, subject);
 }
 
-/* Forgets the subjects that have a consumer or no jobs by now, and fills in the jobs of the others. */
+/* Forgets the subjects that now have a consumer or no messages. `jobs` gets the others' message counts. */
 static void prune_subjects_and_count_messages(struct stream *s, uint64_t jobs[UNMATCHED_SUBJECTS])
 {
     struct unmatched_jobs *u = &s->consumer_registry.unmatched;
@@ -71,7 +71,7 @@ void stream_each_subject_without_consumer(struct stream *s,
     uint64_t jobs[UNMATCHED_SUBJECTS];
     if (s->config.retention != RETENTION_WORKQUEUE || stream_has_unopened(s))
         return;
-    if (u->count == UNMATCHED_SUBJECTS) /* This may make room for the oldest job's subject. */
+    if (u->count == UNMATCHED_SUBJECTS) /* Pruning may make room for the oldest message's subject. */
         prune_subjects_and_count_messages(s, jobs);
     unmatched_check_oldest_message(s);
     prune_subjects_and_count_messages(s, jobs);

@@ -1,4 +1,4 @@
-/* unmatched.h: finds the subjects of a work queue's jobs that no consumer's filter matches.
+/* unmatched.h: finds the subjects of a work queue's messages that no consumer's filter matches.
  *
  * Nothing removes such a job, so it is found when it is stored, or at the latest when it has become the
  * oldest message. The stream remembers a few of those subjects, and each search checks them again. Its cost
@@ -23,13 +23,11 @@ struct unmatched_jobs {
 
 struct stream;
 
-/* Remembers the subject of a job without a consumer, if there is room. */
 void unmatched_remember_subject(struct unmatched_jobs *, slice subject);
-/* Checks the oldest job. Call it again after the store's read if that sets `is_reading`. */
+/* Checks whether the oldest message has a consumer. If that sets `is_reading`, repeat it after the read. */
 void unmatched_check_oldest_message(struct stream *);
 void unmatched_free(struct unmatched_jobs *);
-/* Calls `fn` with up to UNMATCHED_SUBJECTS subjects that have jobs and no consumer, and with the number of
- * those jobs. */
+/* Reports at most UNMATCHED_SUBJECTS subjects. `jobs` is the number of messages on the subject. */
 void stream_each_subject_without_consumer(struct stream *,
                                           void (*fn)(void *ctx, slice subject, uint64_t jobs), void *ctx);
 

@@ -196,7 +196,7 @@ static void retry_login(struct mqtt_session *s, mqtt_step *from)
     mqtt_session_after(s, NS_PER_SECOND / 100 * (LOGIN_TRIES - s->tries), from);
 }
 
-/* The session's record under an earlier domain is deleted, or it would revive the session after its end. */
+/* A record left under an earlier domain would revive the session after its end, so it is deleted. */
 static void on_former_record_deleted(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
     char why[MQTT_ERROR_MAX];
@@ -298,8 +298,7 @@ static void resume_or_discard_session(struct mqtt_session *s)
     mqtt_session_then(s, save_record);
 }
 
-/* Returns whether the response has a record that the client may take. Otherwise refuses the login, unless
- * there is no record. */
+/* Returns false if the response has no record, or one that the client may not take, which fails the login. */
 static bool may_client_resume_session_record(struct mqtt_session *s, struct mqtt_js_response *answer)
 {
     char text[2 * MQTT_ERROR_MAX], why[MQTT_ERROR_MAX];
@@ -397,7 +396,7 @@ static void on_record_of_open_session(struct mqtt_session *s, void *, struct mqt
         mqtt_session_then(s, claim);
 }
 
-/* A user with subscribe permissions evicts this client ID's other connection only if the record allows it. */
+/* A user with subscribe permissions evicts this client ID's connection only if it may take the session. */
 static void claim(struct mqtt_session *s)
 {
     const bool evicts = s->may_evict || read_rules_of(s->client->principal.perms).len == 0;

@@ -153,7 +153,6 @@ static inline int64_t mqtt_backoff(int64_t waited)
 }
 /* The shortest pause before a refused request is repeated. mqtt_backoff is added to it. */
 #define MQTT_REFUSAL_PAUSE (NS_PER_SECOND / 100)
-/* Returns why a request or a pause could not be started. */
 static inline const char *mqtt_request_failure_reason(const struct net_loop *l)
 {
     return l->stopping ? "server shutdown" : "out of memory";
@@ -167,8 +166,7 @@ void mqtt_publish_internal(struct mqtt_account *a, struct net_loop *l, slice sub
 /* [loop] Publishes a JetStream API request whose replies go to the caller's own subscription on `reply`,
  * which may be empty. */
 void mqtt_call_unawaited(struct mqtt_account *a, struct net_loop *l, slice subject, slice reply, slice body);
-/* [loop of `r`] Subscribes `service` in the account. The account's sublist owns the result. Returns NULL if a
- * subject is invalid. */
+/* [loop of `r`] The account's sublist owns the result, which is NULL if a subject is invalid. */
 struct sub *mqtt_subscribe(struct mqtt_account *a, struct epoch_reader *r, slice subject,
                            struct delivery_service *service);
 /* Writes the body of a request that deletes the message `seq` into `out`, and returns it. */

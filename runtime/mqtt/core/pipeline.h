@@ -36,7 +36,7 @@ struct mqtt_pipeline {
     int64_t progress_at, tried_at;
 };
 
-/* Returns an empty pipeline. Gives the publisher a random ID if it has none yet. */
+/* Gives the publisher a random ID if it has none yet. */
 static inline struct mqtt_pipeline mqtt_make_pipeline(struct mqtt_account *a, struct net_loop *l,
                                                       uint64_t *publisher)
 {
@@ -45,7 +45,7 @@ static inline struct mqtt_pipeline mqtt_make_pipeline(struct mqtt_account *a, st
     return (struct mqtt_pipeline){.account = a, .loop = l, .progress_at = l->now, .tried_at = l->now};
 }
 
-/* Returns a pipeline entry that takes over the reference to `m`. `owner_size` is the outer struct's size. */
+/* The entry takes over the reference to `m`. `owner_size` is the size of the struct that embeds the entry. */
 static inline struct mqtt_piped mqtt_make_pipeline_entry(struct mqtt_message *m, uint32_t number,
                                                          size_t owner_size)
 {

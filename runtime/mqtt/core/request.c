@@ -538,8 +538,7 @@ static uint32_t publish(struct mqtt_account *a, struct net_loop *l, struct messa
     return m->subject.len == 0 ? 0 : delivery_publish(d, &from, a->account, m);
 }
 
-/* Returns the subject for a JetStream API request, with the configured domain if there is one. The result may
- * lie in `out`. */
+/* Returns the API subject with the configured JetStream domain, if any. The result may lie in `out`. */
 static slice subject_in_domain(const struct mqtt_account *a, slice subject, struct codec_out *out)
 {
     if (a->domain[0] == '\0' || !slice_starts(subject, SLICE_LIT("$JS.API.")))

@@ -4,8 +4,8 @@
 
 /* ---- offers ---- */
 
-/* Returns the subscription by which a server offers the bridge that this queue group names, or NULL. Leaf
- * connections accept such subscriptions only from servers that share this side's JetStream. */
+/* Returns NULL if the queue group offers no bridge. Leaf connections accept such subscriptions only from
+ * servers that share this side's JetStream. */
 static const struct sub *find_subscription_offering_bridge(const struct sublist_group *g, slice subject)
 {
     for (uint32_t i = 0; g->queue.len >= MQTT_BRIDGE_NAME + MQTT_NAME_HASH && i < g->count; i++) {
@@ -29,7 +29,7 @@ static bool is_preferred_bridge(const struct mqtt_bridge *b, const struct mqtt_b
     return memcmp(b->name, to->name, MQTT_BRIDGE_NAME) < 0;
 }
 
-/* Returns the preferred bridge to this hub, or with `is_after` to the next higher one. */
+/* Returns the preferred bridge to `hub`, or with `is_after` to the hub with the next higher hash. */
 static struct mqtt_bridge find_bridge(struct delivery *d, struct account *a, const char own[MQTT_NAME_HASH],
                                       const char hub[MQTT_NAME_HASH], bool is_after)
 {

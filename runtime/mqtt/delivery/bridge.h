@@ -43,7 +43,7 @@ struct mqtt_bridge {
     char name[MQTT_BRIDGE_NAME]; /* The name begins with a zero byte if there is no bridge. */
     char site[MQTT_NAME_HASH];
     char cluster[MQTT_BRIDGE_CLUSTER]; /* The start of its cluster's name, for the queue's label. */
-    bool is_local;                     /* The connection is this server's own. */
+    bool is_local;
 };
 
 /* Returns the bridge to use for the hub with this hash: a local one, or else that with the lowest name. `own`
@@ -63,8 +63,7 @@ slice mqtt_bridge_name_in_subject(slice subject, enum mqtt_bridge_way);
 /* Reverses mqtt_bridge_wrap. Returns an empty slice if no bridge forwards the subject in this direction. */
 slice mqtt_bridge_unwrap(slice subject, enum mqtt_bridge_way, char out[MQTT_BRIDGE_SUBJECT_MAX]);
 
-/* Returns the hash of the domain that the message is for, if it is a request of another domain's follower.
- * Otherwise returns an empty slice. */
+/* Returns the hash of the domain whose forwarding queue this request addresses, or else an empty slice. */
 slice mqtt_queue_request_domain(slice subject, slice reply);
 
 #endif

@@ -16,8 +16,8 @@ bool mqtt_capture_parse_reply_subject(slice reply, slice *id)
     return true;
 }
 
-/* A NATS client cannot forge a reply subject this way, because the server accepts a client's claim of a
- * stored copy only on MQTT's own subjects. */
+/* A NATS client cannot use this to forge a request for a PubAck: the server accepts a client's header that
+ * announces a stored copy only on MQTT's own subjects. */
 void mqtt_capture_receive(struct origin *from, struct message *m, struct mqtt_capture *room)
 {
     slice id, topic;

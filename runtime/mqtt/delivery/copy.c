@@ -39,7 +39,7 @@ bool mqtt_copy_crosses_stream_import(struct delivery *d, const struct account *i
     return mqtt_forwards_to_account(d, by->exporter, importer);
 }
 
-/* A responder's $MQTT_msgs without a leader has no marker subscription, but keeps its forwarding queue. */
+/* The responder's forwarding queue outlasts its marker subscription while $MQTT_msgs has no leader. */
 static bool ensure_response_has_stored_copy(struct delivery *d, const struct crossing *way,
                                             const struct message *m)
 {

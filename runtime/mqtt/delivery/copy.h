@@ -15,8 +15,7 @@
 
 #include "delivery/peers.h"
 
-/* A mapping has turned the subject `before` into `after`. Returns whether the account's mappings also take
- * the stored copy there. */
+/* Returns whether the mappings that turned the subject `before` into `after` also map the stored copy. */
 bool mqtt_copy_follows_mapping(const struct share *share, slice before, slice after);
 
 /* ---- hooks (mqtt/hooks.h) ---- */

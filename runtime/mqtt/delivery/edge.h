@@ -58,8 +58,7 @@ struct mqtt_relay_copy {
     struct mqtt_held_ack *held; /* may be NULL */
 };
 
-/* Takes over stored messages that arrive on leaf connections, or that a stream republishes:
- * mqtt/publish/relay.h. */
+/* The relay's callbacks (mqtt/publish/relay.h), for stored copies from leaf connections and republishes. */
 struct mqtt_relay_hook {
     struct delivery_service service; /* first */
     /* [any loop] Returns NULL, or the message's new reply subject for the caller to free. `subject` is not
@@ -75,7 +74,6 @@ struct mqtt_relay_hook {
  * send the stored messages, even while their stream has no leader. A hook without `offer` sees none. Returns
  * false if a subject is invalid. */
 bool mqtt_relay_hook_add(struct mqtt_relay_hook *, struct account *a, struct epoch_reader *r);
-/* Returns whether the subscription is that of an mqtt_relay_hook. */
 bool mqtt_is_relay_hook(const struct sub *sub);
 /* [loop] Returns whether the account has an mqtt_relay_hook. */
 bool mqtt_relay_exists(struct delivery *d, struct account *a);

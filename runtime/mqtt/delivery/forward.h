@@ -47,7 +47,7 @@ enum { MQTT_TARGET = 1 + MQTT_NAME_HASH, MQTT_MARKER_MAX = 40 /* bytes */ };
 /* Writes the hash of a site, which differs from that of a domain with the same name. */
 void mqtt_site_hash(slice site, char out[MQTT_NAME_HASH]);
 
-struct mqtt_held_ack; /* defined in mqtt/delivery/edge.h */
+struct mqtt_held_ack;
 
 enum { MQTT_KEEPS_ID = 1, MQTT_KEEPS_REPLY = 2 };
 /* Appends the headers that a stored copy inherits from the original, without the final empty line. */
@@ -62,15 +62,13 @@ bool mqtt_relay_copy_of_live_message(struct delivery *d, struct account *a, cons
 bool mqtt_relay_copy_of_stored_message(struct delivery *d, struct account *a, const struct message *m,
                                        slice line, struct mqtt_held_ack *held);
 
-/* Returns whether $MQTT_msgs has a leader on this side of the leaf links, or this server a relay to it. */
+/* Returns whether $MQTT_msgs has a leader on this side of the leaf links, or this server has a relay. */
 bool mqtt_store_has_leader_or_relay(struct delivery *d, struct account *a);
 /* Returns whether $MQTT_msgs has a leader on this side of the leaf links. */
 bool mqtt_store_has_leader(struct delivery *d, struct account *a);
-/* Returns whether this server leads the account's $MQTT_msgs. */
 bool mqtt_store_leads_here(struct delivery *d, struct account *a);
 
-/* Returns the part of a write's reply subject that holds its publisher and number, which every retry repeats.
- * Returns an empty slice if the subject has no such part. */
+/* Returns the publisher and message number in a write's reply subject, which retries repeat, or nothing. */
 slice mqtt_write_id_from_reply(slice reply);
 /* Writes and returns the subject of a marker subscription. `reply` is a write's reply subject, or empty. */
 slice mqtt_marker_subject(enum mqtt_target, const char hash[MQTT_NAME_HASH], slice reply,
@@ -78,7 +76,6 @@ slice mqtt_marker_subject(enum mqtt_target, const char hash[MQTT_NAME_HASH], sli
 /* Returns whether the account has a subscription on the mqtt_marker_subject of these arguments. */
 bool mqtt_has_marker_subscription(struct delivery *d, struct account *a, enum mqtt_target,
                                   const char hash[MQTT_NAME_HASH], slice reply);
-/* Returns whether the $MQTT_msgs of the account `to` reads a forwarding queue of the account `from`. */
 bool mqtt_forwards_to_account(struct delivery *d, struct account *from, const struct account *to);
 
 #endif

@@ -25,9 +25,9 @@ enum {
 };
 static_assert(SEALED_KEY == crypto_aead_chacha20poly1305_ietf_KEYBYTES && SEALED_ID * 3 == NONCE * 4);
 
-static struct answer_grant import_grant_for_reply(const struct sealed_reply *r,
-                                                  const struct account *responder,
-                                                  const struct account *requestor)
+static struct answer_grant service_import_of_reply(const struct sealed_reply *r,
+                                                   const struct account *responder,
+                                                   const struct account *requestor)
 {
     return r->is_reversed ? (struct answer_grant){responder, requestor, r->granted}
                           : (struct answer_grant){requestor, responder, r->granted};
@@ -81,7 +81,7 @@ void import_put_stored_request_reply_subject(struct delivery *d, const struct st
                                      .reply = q->reply.topic,
                                      .export = q->export,
                                      .generation = share->generation,
-                                     .grant = import_grant_for_reply(&q->reply, q->responder, q->requestor),
+                                     .grant = service_import_of_reply(&q->reply, q->responder, q->requestor),
                                      .response = q->reply.response,
                                      .threshold = q->reply.threshold};
     struct answer *answer = import_expect_response(d, &r, text, &live);
@@ -106,7 +106,7 @@ slice import_encrypted_reply_token(slice subject)
     return is_sealed ? slice_from(subject, TOKEN_AT) : SLICE_EMPTY;
 }
 
-static int64_t take_ms(struct byte_reader *r)
+static int64_t read_millis_as_nanos(struct byte_reader *r)
 {
     const uint64_t ms = take_uv(r);
     return ms < INT64_MAX / NS_PER_MS ? (int64_t)ms * NS_PER_MS : INT64_MAX;
@@ -127,8 +127,8 @@ bool import_decrypt_reply(slice token, const uint8_t key[SEALED_KEY], struct byt
     const uint8_t kind = take_u8(&r);
     out->response = (enum share_response)(kind & ~REVERSED);
     out->is_reversed = (kind & REVERSED) != 0;
-    out->deadline = take_ms(&r);
-    out->threshold = take_ms(&r);
+    out->deadline = read_millis_as_nanos(&r);
+    out->threshold = read_millis_as_nanos(&r);
     out->granted = take_bytes(&r, take_uv(&r));
     out->topic = take_bytes(&r, reader_left(&r));
     return !r.bad;
@@ -137,11 +137,11 @@ bool import_decrypt_reply(slice token, const uint8_t key[SEALED_KEY], struct byt
 bool import_still_exists_for_reply(const struct sealed_reply *r, const struct account *responder,
                                    const struct account *requestor)
 {
-    struct answer a = {.grant = import_grant_for_reply(r, responder, requestor), .granted_in = UINT64_MAX};
+    struct answer a = {.grant = service_import_of_reply(r, responder, requestor), .granted_in = UINT64_MAX};
     return answer_is_granted(&a);
 }
 
-/* A single response is recorded on a topic that no session's filter or forwarding queue matches. */
+/* A single response is recorded on a topic that no filter matches, so that no session receives it. */
 void import_report_live_response(struct delivery *d, struct account *responder, const struct answer *a,
                                  slice subject, bool is_last)
 {

@@ -25,8 +25,8 @@
 
 enum { SEALED_KEY = 32 /* bytes */, SEALED_ID = 16 /* characters */ };
 
-/* The message ID of a singleton's response begins with this, and ends with the ID of its reply subject.
- * $MQTT_msgs knows that form (jetstream/stream/rules.c). */
+/* The message ID for a response of type singleton is this prefix and the ID of its reply subject. $MQTT_msgs
+ * recognizes that form (jetstream/stream/rules.c). */
 #define SEALED_ID_PREFIX "mqtt-response-"
 /* The payload of the message that says that a series of responses has ended. */
 #define SEALED_END "end"
@@ -50,19 +50,17 @@ struct stored_request {
     bool is_imported;                  /* The request has crossed a service import before. */
 };
 
-/* Appends the subject on which responses reach the request's topic. It appends nothing if the topic is not
- * allowed as a reply subject. Without a key, and for a topic above 16 KiB, the subject is not sealed. */
+/* Appends the subject on which responses reach the request's Response Topic, or nothing if that is not
+ * allowed as a reply subject. Without a key, or for a topic above 16 KiB, it has no encrypted token. */
 void import_put_stored_request_reply_subject(struct delivery *d, const struct stored_request *,
                                              struct byte_buf *out);
 
-/* Returns the last token of a sealed reply subject, and otherwise an empty slice. The token's first SEALED_ID
- * characters identify the request. */
+/* Returns an empty slice if the subject has no such token. Its first SEALED_ID bytes identify the request. */
 slice import_encrypted_reply_token(slice subject);
-/* Returns false unless the token was sealed with this key. The slices of `out` lie in `room`, which the
+/* Returns false unless the token was encrypted with this key. The slices of `out` lie in `room`, which the
  * caller frees, and which has `failed` set after an allocation failure. */
 bool import_decrypt_reply(slice token, const uint8_t key[SEALED_KEY], struct byte_buf *room,
                           struct sealed_reply *out);
-/* Returns whether the service import that the sealed reply subject came through still exists. */
 bool import_still_exists_for_reply(const struct sealed_reply *, const struct account *responder,
                                    const struct account *requestor);
 

@@ -52,7 +52,7 @@ struct mqtt_stamp mqtt_stamp_of(slice hdr);
  * hash of the client ID, and the time at which that client connected. */
 #define MQTT_CLIENT_STAMP "Nmqtt-RClient"
 #define MQTT_WILL_STAMP   "Nmqtt-RWill"
-/* The domain and time of the topic's last value from another domain, if the writer knew of one. */
+/* This header holds the domain and time of the topic's last known value from another domain. */
 #define MQTT_RIVAL_STAMP "Nmqtt-RAfter"
 struct mqtt_stamp mqtt_stamp_from_header(slice hdr, const char *name);
 

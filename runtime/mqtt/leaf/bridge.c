@@ -16,7 +16,7 @@
 enum { OFFER, OUTGOING };
 static const char *const verbs[] = {"follow", "ack"};
 
-static slice inbox_filter(const struct leaf *f, char out[MQTT_BRIDGE_SUBJECT_MAX])
+static slice bridge_delivery_wildcard(const struct leaf *f, char out[MQTT_BRIDGE_SUBJECT_MAX])
 {
     return mqtt_bridge_wrap(SLICE_LIT(LEAF_MQTT_DELIVERY ">"), MQTT_BRIDGE_IN, f->mqtt.bridge.name, out);
 }
@@ -45,12 +45,13 @@ bool leaf_bridge_advertises(const struct leaf *f, slice subject)
         if (slice_eq(subject, request_subject(f, verbs[i], room)))
             return true;
     }
-    return slice_eq(subject, inbox_filter(f, room)) || slice_eq(subject, domain_hello_subject(f, room));
+    return slice_eq(subject, bridge_delivery_wildcard(f, room)) ||
+           slice_eq(subject, domain_hello_subject(f, room));
 }
 
 /* ---- to the hub ---- */
 
-static bool is_from_own_server(const struct origin *from)
+static bool is_from_server_in_own_domain(const struct origin *from)
 {
     if (from->from == FROM_LEAF || from->from == FROM_SPOKE)
         return from->self != NULL && leaf_of(link_of_peer(from->self))->is_extension;
@@ -67,7 +68,7 @@ static enum delivery_verdict send_to_hub(struct delivery_service *s, struct deli
     out.subject = mqtt_bridge_unwrap(m->subject, MQTT_BRIDGE_OUT, room);
     out.mapped_reply = SLICE_EMPTY;
     const slice followed = mqtt_queue_request_domain(out.subject, out.reply);
-    if (!is_from_own_server(from) || from->imported ||
+    if (!is_from_server_in_own_domain(from) || from->imported ||
         (followed.len == 0 && !slice_starts(out.subject, SLICE_LIT(LEAF_MQTT_DELIVERY))))
         return DELIVERY_NO;
     if (followed.len > 0) /* Replace the hub's alias, which the hub does not know. */
@@ -126,7 +127,7 @@ static void open_bridge(struct leaf *f, const char hub[MQTT_NAME_HASH])
     leaf_mqtt_get_own_domain_hash(f, f->mqtt.bridge.own);
     f->mqtt.bridge.service.take = send_to_hub;
     f->mqtt.bridge.state = LEAF_BRIDGE_OPEN;
-    leaf_advertise_connection_interest(f, inbox_filter(f, room));
+    leaf_advertise_connection_interest(f, bridge_delivery_wildcard(f, room));
     leaf_advertise_connection_interest(f, domain_hello_subject(f, room));
     if (f->mqtt.has_alias)
         advertise_queue_request_subjects(f);

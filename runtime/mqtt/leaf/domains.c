@@ -51,7 +51,7 @@ static bool maps_jetstream_api(const struct account *a)
            account_mappings_kind(share->mappings, SLICE_LIT("$JS." SESSIONS_INFO)) != MAPPING_KEEPS;
 }
 
-static bool uses_own_streams(const struct leaf *f)
+static bool has_local_mqtt_streams(const struct leaf *f)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
     for (size_t i = 0; i < o->redirected_account_count; i++) {
@@ -67,7 +67,7 @@ static bool is_mqtt_site(const struct leaf *f)
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
     return (o->mqtt_site ||
             (o->mqtt_cluster_site && f->link.dial != NULL && f->link.peer.spoke && !f->is_extension)) &&
-           uses_own_streams(f);
+           has_local_mqtt_streams(f);
 }
 
 /* A single server announces its own name as that of its cluster. */
@@ -103,8 +103,8 @@ static slice mapped_domain_of(const struct account *a, struct codec_out *out)
                : SLICE_EMPTY;
 }
 
-/* Returns whether another server has the sessions of this server's MQTT clients, and then writes the hash of
- * its domain. An empty default_js_domain stands for a hub without a domain. */
+/* Returns false unless another server stores the sessions of this server's MQTT clients. An empty
+ * default_js_domain stands for a hub without a domain. */
 static bool get_remote_session_domain_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
@@ -287,7 +287,7 @@ static bool is_peer_served_by_forwarding_queue(struct leaf *f, struct delivery *
            peer_can_read_queue(f, d);
 }
 
-/* Returns whether $MQTT_msgs has a leader on this side, or may have one in the hub that it extends. */
+/* The leader may also be in the hub whose JetStream this server extends. */
 static bool may_own_msgs_stream_have_leader(const struct leaf *f, struct delivery *d)
 {
     bool found = false;
@@ -310,7 +310,7 @@ static bool is_own_msgs_stream_unreachable(struct leaf *f, struct delivery *d, c
 {
     return f->mqtt.bridge.state != LEAF_BRIDGE_NONE && from->from <= FROM_INTERNAL &&
            mqtt_write_id_from_reply(reply).len > 0 && leaf_may_extend_hub_jetstream(leaf_nodes_of(f)) &&
-           uses_own_streams(f) && !may_own_msgs_stream_have_leader(f, d);
+           has_local_mqtt_streams(f) && !may_own_msgs_stream_have_leader(f, d);
 }
 
 /* Returns whether to drop a leader's announcement (MQTT_HELLO), which is only for neighbouring domains. */
@@ -361,7 +361,7 @@ static bool is_only_for_shared_jetstream(slice subject)
             !slice_starts(subject, SLICE_LIT(MQTT_FORWARDED "a")));
 }
 
-static bool may_share_sessions(const struct leaf *f)
+static bool may_share_sessions_with_peer(const struct leaf *f)
 {
     return !leaf_withholds_mqtt_state(f, delivery_on(f->link.params->delivery, f->link.conn.loop),
                                       SLICE_LIT(MQTT_HELLO), SLICE_EMPTY);
@@ -373,7 +373,7 @@ static void reconnect_once_sessions_may_be_shared(void *leaf)
 {
     struct leaf *f = leaf;
     struct net_loop *l = f->link.conn.loop;
-    if (may_share_sessions(f))
+    if (may_share_sessions_with_peer(f))
         link_close(&f->link, "Client Closed");
     else
         net_arm(l, &f->hub_timer, l->now + NS_PER_SECOND, reconnect_once_sessions_may_be_shared, f);
@@ -381,7 +381,7 @@ static void reconnect_once_sessions_may_be_shared(void *leaf)
 
 bool leaf_mqtt_refuses_interest(struct leaf *f, slice subject)
 {
-    if (!is_only_for_shared_jetstream(subject) || (f->is_extension && may_share_sessions(f)))
+    if (!is_only_for_shared_jetstream(subject) || (f->is_extension && may_share_sessions_with_peer(f)))
         return false;
     if (f->is_extension)
         reconnect_once_sessions_may_be_shared(f);

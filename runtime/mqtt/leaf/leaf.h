@@ -17,7 +17,7 @@
 void leaf_mqtt_get_own_domain_hash(const struct leaf *, char hash[MQTT_NAME_HASH]);
 /* [any] Writes the hash of the peer's domain or site. Returns false unless the peer is in another one. */
 bool leaf_mqtt_get_peer_domain_hash(const struct leaf *, char hash[MQTT_NAME_HASH]);
-/* [any] Writes the hash in the address of the peer's queues, never an alias. Returns as the above does. */
+/* [any] Works like leaf_mqtt_get_peer_domain_hash, but writes the hub's real hash and never its alias. */
 bool leaf_mqtt_get_peer_queue_address(const struct leaf *, char hash[MQTT_NAME_HASH]);
 /* [any] Returns whether the message must not travel to the peer. */
 bool leaf_mqtt_stops(struct leaf *, struct delivery *, const struct origin *from, const struct message *);

@@ -38,7 +38,6 @@ static slice peer_name_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
     return slice_make(hash, MQTT_NAME_HASH);
 }
 
-/* Returns whether this side's $MQTT_msgs reads a forwarding queue of the peer's domain. */
 static bool reads_peer_queue(const struct leaf *f, struct delivery *d)
 {
     char hash[MQTT_NAME_HASH];
@@ -130,7 +129,7 @@ static bool store_mapped_copy_of_peer_write(const struct leaf *f, struct deliver
     return !held->is_refused;
 }
 
-/* Returns whether this is the mapped copy of the peer's own message, which must not be sent back to it. */
+/* A mapped copy of the peer's own message must not be sent back to the peer. */
 static bool was_mapped_from_peer(const struct leaf *f, slice hdr)
 {
     char hash[MQTT_NAME_HASH];
@@ -261,7 +260,7 @@ bool leaf_mqtt_admit(struct leaf *f, struct delivery *d, struct origin *from, st
                      struct placeholder *room)
 {
     struct message unwrapped;
-    if (leaf_message_fits(f, m) && leaf_may_send(f, unwrap(m, &unwrapped)))
+    if (leaf_is_within_max_payload(f, m) && leaf_may_send(f, unwrap(m, &unwrapped)))
         return !leaf_mqtt_take(f, d, from, m);
     if (!is_delivery(m) || f->link.conn.closing)
         return false;

@@ -30,7 +30,7 @@ static struct table *get_publisher_sequence_table(struct hosted_stream *h, int64
     return &p->numbers;
 }
 
-/* A publisher's own message ID stays, and the added header must not make the message too large. */
+/* Returns false if the message has an ID already, or if the added header would make it too large. */
 static bool may_add_message_id(const struct hosted_stream *h, const struct stream_message *m)
 {
     const int32_t most = stream_config(h->engine)->max_msg_size;

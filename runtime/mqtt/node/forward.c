@@ -53,14 +53,14 @@ struct source {
     struct source *next_busy;
     struct account *account; /* a reference to the source's account; NULL for a domain */
     struct sub *subs[3];     /* the subscriptions in that account: for deliveries, replies and MQTT_HELLO */
-    uint64_t ticket;         /* names the open queue; 0: it has to be opened */
+    uint64_t ticket;         /* The followed stream's messages up to here are stored or proposed. */
     uint64_t taken;          /* The messages up to this sequence of the source are stored or proposed here. */
     uint32_t copies_taken;   /* how many copies of the next message are stored or proposed */
     struct progress read, settling, settled;
     uint64_t settles_at;       /* `settling` is durable once this stream has synced this sequence */
     uint64_t filters;          /* the hash of the filters that were last requested */
-    struct mqtt_bridge bridge; /* The bridge to the source, if that is a hub of this cluster. */
-    int64_t taken_at;          /* when the source stored the last message that was taken */
+    struct mqtt_bridge bridge; /* The bridge to the followed stream, if that is in a hub. */
+    int64_t taken_at;          /* when the followed stream stored the message `taken` */
     bool is_busy, is_imported, has_key;
     uint8_t key[SEALED_KEY]; /* encrypts the Response Topics of that account */
     char target[MQTT_TARGET], inbox[INBOX + 1];
@@ -71,7 +71,7 @@ struct hosted_forwarder {
     struct queues *queues;
     const struct table *wants;
     struct table sources, tickets, markers;
-    struct source *busy; /* the sources with deliveries that are not acknowledged yet */
+    struct source *busy; /* the followed streams with unacknowledged deliveries */
     /* The subscriptions for other domains: deliveries, replies, MQTT_HELLO and MQTT_DOMAINS. */
     struct sub *subs[4];
     struct table sites;
@@ -79,7 +79,7 @@ struct hosted_forwarder {
     struct forward_responses responses;
     uint64_t term;       /* the result of queues_term; 0: this server does not serve the queues */
     uint64_t generation; /* the generation of the accounts from whose imports `sources` was built */
-    size_t domains;      /* how many of the sources are domains */
+    size_t domains;      /* how many of the followed streams are in other domains */
     int64_t poll_at, hello_at, markers_at;
     int64_t known_at; /* when a domain that is found now gets MQTT_TARGET_KNOWN */
     bool has_new_follower;
@@ -130,7 +130,7 @@ static void put_account_label(char out[QUEUE_LABEL_MAX], const struct account *a
     format_queue_label(out, MQTT_TARGET_ACCOUNT, hash, "account", a->name);
 }
 
-/* Writes the label of this stream's queue in the source, and the queue's name: the label's hash. */
+/* The name of the forwarding queue is the hash of its label. */
 static slice format_own_queue_label_and_name(const struct hosted_forwarder *f, const struct source *s,
                                              char out[QUEUE_LABEL_MAX], char name[QUEUE_NAME])
 {
@@ -147,8 +147,8 @@ static slice format_own_queue_label_and_name(const struct hosted_forwarder *f, c
     return slice_str(out);
 }
 
-/* Returns the subject to which the source must send its deliveries. */
-static slice inbox_for(const struct source *s, char room[MQTT_BRIDGE_SUBJECT_MAX])
+/* Returns the subject to which the followed stream must send its deliveries. */
+static slice queue_delivery_subject(const struct source *s, char room[MQTT_BRIDGE_SUBJECT_MAX])
 {
     return s->bridge.name[0] != '\0' && !s->bridge.is_local
                ? mqtt_bridge_wrap(slice_str(s->inbox), MQTT_BRIDGE_IN, s->bridge.name, room)
@@ -159,7 +159,7 @@ static void request(const struct hosted_forwarder *f, const struct source *s, co
                     struct byte_buf *body)
 {
     char subject[QUEUE_INBOX_MAX], reply[MQTT_BRIDGE_SUBJECT_MAX], room[MQTT_BRIDGE_SUBJECT_MAX];
-    const slice inbox = inbox_for(s, room);
+    const slice inbox = queue_delivery_subject(s, room);
     snprintf(subject, sizeof subject, QUEUES_ADDRESS "%.8s.%s",
              s->account != NULL ? f->domain : s->target + 1, verb);
     snprintf(reply, sizeof reply, "%.*s.%.*s", LOG_SLICE(inbox), MQTT_TARGET, s->target);
@@ -194,7 +194,7 @@ static void set_ticket(struct hosted_forwarder *f, struct source *s, uint64_t ti
     s->read = s->settling = s->settled = (struct progress){.seq = 0};
 }
 
-/* Opens the forwarding queue in the source, unless it is open with the same filters. */
+/* Opens the forwarding queue in the followed $MQTT_msgs, unless it is open with the same filters. */
 static void follow(struct hosted_forwarder *f, struct source *s)
 {
     char label[QUEUE_LABEL_MAX], name[QUEUE_NAME], inbox[MQTT_BRIDGE_SUBJECT_MAX];
@@ -207,7 +207,7 @@ static void follow(struct hosted_forwarder *f, struct source *s)
         queue_spec_write(&body,
                          &(struct queue_spec){.name = slice_make(name, sizeof name),
                                               .label = format_own_queue_label_and_name(f, s, label, name),
-                                              .inbox = inbox_for(s, inbox),
+                                              .inbox = queue_delivery_subject(s, inbox),
                                               .may_create = hosted_forward_is_supported(f->stream),
                                               .credit = next_flow_control_credit(f, s->read.received)});
         buf_slice(&body, buf_view(&filters));
@@ -249,7 +249,7 @@ static void subscribe_to_site_queue_requests(struct hosted_forwarder *f, const c
                  QUEUES_ADDRESS "%.8s.*", hash);
 }
 
-static bool drop_site(void *forwarder, struct table_link *link)
+static bool unsubscribe_site_queue_requests(void *forwarder, struct table_link *link)
 {
     struct hosted_stream *h = ((struct hosted_forwarder *)forwarder)->stream;
     struct site *site = CONTAINER_OF(link, struct site, item.link);
@@ -273,7 +273,7 @@ static void choose_bridge(struct hosted_forwarder *f, struct source *s)
 
 /* Returns whether a request has come over a bridge that is not the chosen one. The hub sends it over each
  * bridge that has ever been used. */
-static bool is_from_spare_bridge(const struct hosted_forwarder *f, slice reply)
+static bool is_from_unchosen_bridge(const struct hosted_forwarder *f, slice reply)
 {
     const slice name = mqtt_bridge_name_in_subject(reply, MQTT_BRIDGE_OUT);
     if (name.len == 0)
@@ -300,8 +300,8 @@ static void listen_in(const struct hosted_forwarder *f, struct account *a, const
            js_subscribe(box, a, &subs[2], HOSTED_TAG_QUEUES, MQTT_HELLO));
 }
 
-/* Returns the source with this target, or NULL without room for it. Starts to read a new source's queue. */
-static struct source *add_source(struct hosted_forwarder *f, slice target, struct account *a)
+/* Starts to follow the $MQTT_msgs that `target` names, unless it is followed. Returns NULL at the limit. */
+static struct source *add_followed_stream(struct hosted_forwarder *f, slice target, struct account *a)
 {
     struct source *s = table_get(&f->sources, target);
     if (s != NULL || f->sources.count >= SOURCES_MAX)
@@ -315,7 +315,7 @@ static struct source *add_source(struct hosted_forwarder *f, slice target, struc
     memcpy(s->inbox, f->inbox, sizeof s->inbox);
     table_put(&f->sources, &s->item, slice_make(s->target, MQTT_TARGET));
     f->domains += a == NULL;
-    if (a != NULL) { /* The source account's users can see the inbox, so it gets a random one of its own. */
+    if (a != NULL) { /* The other account's users can see the inbox, so it gets its own random one. */
         new_inbox(f, s->inbox);
         listen_in(f, a, s->inbox, s->subs);
     }
@@ -331,10 +331,10 @@ static void add_domain(struct hosted_forwarder *f, slice hash)
         (!is_cluster_without_domain(f) && slice_eq(hash, slice_make(f->domain, MQTT_NAME_HASH))))
         return;
     memcpy(target + 1, slice_ptr(hash), hash.len);
-    add_source(f, slice_make(target, sizeof target), NULL);
+    add_followed_stream(f, slice_make(target, sizeof target), NULL);
 }
 
-static void add_hubs_as_sources(struct hosted_forwarder *f)
+static void follow_streams_of_hubs(struct hosted_forwarder *f)
 {
     const struct hosted_stream *h = f->stream;
     char hub[MQTT_NAME_HASH] = {0};
@@ -342,19 +342,20 @@ static void add_hubs_as_sources(struct hosted_forwarder *f)
         add_domain(f, slice_make(hub, sizeof hub));
 }
 
-/* Adds an account as a source. `is_sweeping` says that keep_source_if_imported runs next. */
+/* Follows the account's $MQTT_msgs. `is_sweeping` says that keep_source_if_imported runs next. */
 static void add_account(struct hosted_forwarder *f, struct account *a, bool is_sweeping)
 {
     char target[MQTT_TARGET] = {MQTT_TARGET_ACCOUNT};
     hash_name8(a->name, target + 1);
-    struct source *s =
-        a->system || a == f->stream->account ? NULL : add_source(f, slice_make(target, sizeof target), a);
+    struct source *s = a->system || a == f->stream->account
+                           ? NULL
+                           : add_followed_stream(f, slice_make(target, sizeof target), a);
     if (s != NULL)
         s->is_imported = is_sweeping && s->account == a;
 }
 
-/* A service's exporter has stored responses only if it reads the requests from this stream. */
-static void add_service_exporters_as_sources(struct hosted_forwarder *f, bool is_sweeping)
+/* Only an exporter that reads its requests from this stream can have stored responses to forward. */
+static void follow_service_exporters(struct hosted_forwarder *f, bool is_sweeping)
 {
     const struct share *own = account_share(f->stream->account);
     char label[QUEUE_LABEL_MAX], name[QUEUE_NAME];
@@ -369,7 +370,7 @@ static void add_service_exporters_as_sources(struct hosted_forwarder *f, bool is
     }
 }
 
-static void free_source(struct hosted_forwarder *f, struct source *s)
+static void free_followed_stream(struct hosted_forwarder *f, struct source *s)
 {
     set_ticket(f, s, 0);
     for (struct source **at = &f->busy; s->is_busy; at = &(*at)->next_busy) {
@@ -384,14 +385,13 @@ static void free_source(struct hosted_forwarder *f, struct source *s)
     free(s);
 }
 
-static bool drop_source(void *forwarder, struct table_link *link)
+static bool drop_followed_stream(void *forwarder, struct table_link *link)
 {
-    free_source(forwarder, CONTAINER_OF(link, struct source, item.link));
+    free_followed_stream(forwarder, CONTAINER_OF(link, struct source, item.link));
     return false;
 }
 
-/* Deletes the forwarding queue of an import that is gone. If that request is lost, the queue's limit still
- * bounds it. */
+/* Deletes the forwarding queue of a removed import. If that request is lost, the queue's limit bounds it. */
 static bool keep_source_if_imported(void *forwarder, struct table_link *link)
 {
     struct source *s = CONTAINER_OF(link, struct source, item.link);
@@ -405,10 +405,10 @@ static bool keep_source_if_imported(void *forwarder, struct table_link *link)
     buf_bytes(&body, name, sizeof name);
     if (s->ticket != 0)
         request(forwarder, s, "delete", &body);
-    return drop_source(forwarder, link);
+    return drop_followed_stream(forwarder, link);
 }
 
-static void rebuild_sources_from_imports(struct hosted_forwarder *f, const struct accounts *all)
+static void follow_streams_of_imports(struct hosted_forwarder *f, const struct accounts *all)
 {
     const struct share *own = account_share(f->stream->account);
     struct account *a;
@@ -422,7 +422,7 @@ static void rebuild_sources_from_imports(struct hosted_forwarder *f, const struc
                 add_account(f, a, true);
         }
     }
-    add_service_exporters_as_sources(f, true);
+    follow_service_exporters(f, true);
     table_sweep(&f->sources, keep_source_if_imported, f);
     f->generation = accounts_generation(all);
     f->filters_are_due = true;
@@ -447,8 +447,8 @@ static struct mqtt_want *mark(struct hosted_forwarder *f, enum mqtt_target kind,
     return w;
 }
 
-/* Subscribes to the marker (mqtt/delivery/forward.h) of a stream that reads a queue of this one. If it is
- * another domain's, this stream reads that domain's queue too. */
+/* Subscribes to the marker subject (mqtt/delivery/forward.h) of a stream that reads a forwarding queue of
+ * this one. If that stream is in another domain, this stream reads its queue in return. */
 static void subscribe_follower_marker(void *forwarder, slice target, slice own_reply)
 {
     const char *hash = (const char *)target.ptr + 1;
@@ -525,7 +525,7 @@ static void on_reply(struct hosted_forwarder *f, struct source *s, slice reply)
     }
     const slice created = SLICE_LIT("\"did_create\"");
     if (refused < s->taken || memmem(reply.ptr, reply.len, created.ptr, created.len) != NULL)
-        s->taken = s->copies_taken = 0; /* The source's sequences have begun again. */
+        s->taken = s->copies_taken = 0; /* The followed stream's sequences have restarted. */
     set_ticket(f, s, ticket);
     parse_encryption_key_from_reply(s, reply);
     if (s->account == NULL)
@@ -572,7 +572,7 @@ static enum queues_verdict store_stamped_copy(struct hosted_forwarder *f, const 
     const struct share *share = account_share(f->stream->account);
     struct message copy = {.subject = m.subject, .hdr = m.hdr};
     struct stamped room;
-    if (!stamp_is_on(share))
+    if (!stamp_is_enabled_for_account(share))
         return store_copy(f, s, original, way, m, now);
     const struct message *stamped =
         s->account != NULL
@@ -584,8 +584,8 @@ static enum queues_verdict store_stamped_copy(struct hosted_forwarder *f, const 
     return v;
 }
 
-static void list_copies(struct hosted_forwarder *f, const struct forward_message *m, int64_t now,
-                        struct byte_buf *list)
+static void list_copies_of_forwarded_msg(struct hosted_forwarder *f, const struct forward_message *m,
+                                         int64_t now, struct byte_buf *list)
 {
     SCOPED_BUF room = {0};
     struct sealed_reply reply;
@@ -609,7 +609,7 @@ static enum queues_verdict store_copies(struct hosted_forwarder *f, struct sourc
                                              .data = l->data,
                                              .stored_at = stored_at};
     SCOPED_BUF list = {0};
-    list_copies(f, &original, now, &list);
+    list_copies_of_forwarded_msg(f, &original, now, &list);
     enum queues_verdict v = list.failed ? QUEUES_NO_ROOM : QUEUES_STORED;
     struct byte_reader r = byte_reader_of(buf_view(&list));
     for (uint32_t i = 0; v == QUEUES_STORED && reader_left(&r) > 0; i++) {
@@ -673,7 +673,7 @@ bool hosted_forward_handle_message(struct hosted_forwarder *f, const struct inte
     struct codec_ack_reply ack;
     *taken = true;
     if (!is_for_forwarder(l->subject))
-        return is_from_spare_bridge(f, l->reply);
+        return is_from_unchosen_bridge(f, l->reply);
     if (f->term == 0 || f->term != queues_term(f->queues))
         return true;
     const slice inbox = slice_first(l->subject, INBOX);
@@ -696,7 +696,7 @@ bool hosted_forward_handle_message(struct hosted_forwarder *f, const struct inte
 /* ---- the turn ---- */
 
 /* A proposal that the replicas refuse gets no sequence, so the awaited one may never come. */
-static void acknowledge_durable(struct hosted_forwarder *f)
+static void ack_durable_forwarded_messages(struct hosted_forwarder *f)
 {
     const uint64_t visible = stream_visible(f->stream->engine),
                    last = stream_last_proposed(f->stream->engine);
@@ -735,7 +735,7 @@ static bool has_leader_announcement_subscriber(const struct hosted_forwarder *f)
     return false;
 }
 
-static void poll_sources(struct hosted_forwarder *f, int64_t now)
+static void poll_followed_streams(struct hosted_forwarder *f, int64_t now)
 {
     struct hosted_stream *h = f->stream;
     f->poll_at = now + POLL;
@@ -753,7 +753,7 @@ static void poll_sources(struct hosted_forwarder *f, int64_t now)
         else
             follow(f, s);
     }
-    add_hubs_as_sources(f);
+    follow_streams_of_hubs(f);
     if (now < f->hello_at || !has_leader_announcement_subscriber(f))
         return;
     f->hello_at = now + (f->domains > 0 ? HELLO_APART : POLL);
@@ -763,7 +763,7 @@ static void poll_sources(struct hosted_forwarder *f, int64_t now)
                                         .after = h->account});
 }
 
-static int64_t last_forwarded_time_of_source(void *forwarder, slice target)
+static int64_t time_of_last_forwarded_message(void *forwarder, slice target)
 {
     const struct source *s = table_get(&((struct hosted_forwarder *)forwarder)->sources, target);
     return s != NULL ? s->taken_at : INT64_MAX;
@@ -775,11 +775,11 @@ bool hosted_forward_reply_key(struct hosted_forwarder *f, slice target, uint8_t 
                                                 key);
 }
 
-/* Proposals of the last leadership term may be lost, so the sources must send those messages again. */
+/* Proposals of the last leadership term may be lost, so the followed streams must resend those messages. */
 static void end_term(struct hosted_forwarder *f)
 {
-    table_sweep(&f->sources, drop_source, f);
-    table_sweep(&f->sites, drop_site, f);
+    table_sweep(&f->sources, drop_followed_stream, f);
+    table_sweep(&f->sites, unsubscribe_site_queue_requests, f);
     js_unsubscribe(&f->stream->box, f->stream->account, f->subs, countof(f->subs));
     f->generation = f->term = 0;
     f->poll_at = f->hello_at = 0;
@@ -805,13 +805,13 @@ int64_t hosted_forward_turn(struct hosted_forwarder *f, bool wants_have_changed,
     f->known_at = is_new ? 1 : now + KNOWN_AFTER;
     const bool polls = now >= f->poll_at, has_new_followers = queues_followers_have_changed(f->queues);
     if (polls)
-        poll_sources(f, now);
+        poll_followed_streams(f, now);
     if (is_new || f->generation != accounts_generation(all))
-        rebuild_sources_from_imports(f, all);
+        follow_streams_of_imports(f, all);
     else if (has_new_followers)
-        add_service_exporters_as_sources(f, false);
+        follow_service_exporters(f, false);
     if (polls)
-        forward_responses_sweep(&f->responses, f->stream, term, last_forwarded_time_of_source, f);
+        forward_responses_sweep(&f->responses, f->stream, term, time_of_last_forwarded_message, f);
     if (has_new_followers || is_new || f->markers_are_due)
         renew_marker_subscriptions(f);
     if (f->filters_are_due || wants_have_changed) {
@@ -823,7 +823,7 @@ int64_t hosted_forward_turn(struct hosted_forwarder *f, bool wants_have_changed,
         f->filters_are_due = false;
     }
     if (f->busy != NULL)
-        acknowledge_durable(f);
+        ack_durable_forwarded_messages(f);
     const bool is_followed = f->markers.count > 0 || f->has_ending_followers;
     return f->sources.count > 0 || h->shard->node->options.has_leaf_links ||
                    (is_followed && h->shard->node->cluster != NULL)

@@ -28,7 +28,6 @@ int64_t hosted_forward_turn(struct hosted_forwarder *, bool wants_have_changed, 
 /* Writes the key that encrypts reply subjects for the account `target`. Returns false on a store failure. */
 bool hosted_forward_reply_key(struct hosted_forwarder *, slice target, uint8_t key[SEALED_KEY]);
 
-/* A message that the forwarding queue of another domain or account has delivered. */
 struct forward_message {
     struct account *from; /* the account that it comes from; NULL for a domain */
     slice target;         /* identifies that domain or account (enum mqtt_target and a hash) */
@@ -41,8 +40,7 @@ struct forward_message {
 
 /* Returns whether the stream's replicas and its domain's online servers are known to forward. */
 bool hosted_forward_is_supported(const struct hosted_stream *);
-/* Returns whether an online server is known not to support forwarding queues. One that has not reported yet
- * does not count. */
+/* Returns whether an online server lacks forwarding queues. One that has not reported yet does not count. */
 bool hosted_forward_has_older_server(const struct hosted_stream *);
 
 /* ==== forward_responses.c. `term` is that of the queues, for which the state is loaded from the facts. */
@@ -80,7 +78,7 @@ void forward_responses_free(struct forward_responses *);
 void forward_write_filters(const struct hosted_stream *, const struct account *from,
                            const struct table *wants, struct byte_buf *out);
 
-/* How a forwarded copy reaches this account. A single response gets the message ID of its reply subject. */
+/* How a forwarded copy reaches this account. A singleton response gets its reply subject's ID as its own. */
 enum forward_way {
     FORWARD_DOMAIN,
     FORWARD_STREAM_IMPORT,
@@ -99,7 +97,6 @@ void forward_list_copies(struct hosted_stream *, const struct forward_message *,
 bool forward_write_headers(const struct forward_message *, slice hdr, enum forward_way, bool keeps_id,
                            slice reply, struct byte_buf *out);
 
-/* Writes the hash of the server's domain, or of its site. */
 void forward_get_own_domain_hash(const struct js_node_options *, char out[MQTT_NAME_HASH]);
 
 #endif

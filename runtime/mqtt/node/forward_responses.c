@@ -1,4 +1,4 @@
-/* Decides which stored responses on a sealed reply subject (mqtt/delivery/sealed.h) reach this account.
+/* Decides which stored responses to an encrypted reply subject (mqtt/delivery/sealed.h) reach this account.
  *
  * A response is in time if the responder's stream has stored it by the deadline, however late it arrives
  * here. A singleton needs no state, because its copy has a message ID. Each response of the other types moves
@@ -78,7 +78,7 @@ static int64_t add_time_span(int64_t time, int64_t span)
     return span < INT64_MAX - time ? time + span : INT64_MAX;
 }
 
-/* If the fact cannot be recorded, the next response records it. */
+/* If recording the FACT_DEADLINE fails, the next response tries again. */
 static void set_next_response_deadline(struct forward_responses *r, struct hosted_stream *h,
                                        const char name[NAME], int64_t first, int64_t at)
 {

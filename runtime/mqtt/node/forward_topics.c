@@ -75,7 +75,8 @@ static void add_import_filters(struct filters *f, const struct account *to, cons
         add_response_filters(f, to);
 }
 
-static void add_edge_filters(struct filters *f, const struct account *a, const struct table *wants)
+static void add_filters_for_local_interest(struct filters *f, const struct account *a,
+                                           const struct table *wants)
 {
     const struct share *share = account_share(a);
     for (const struct table_item *w = table_item_after(wants, NULL); w != NULL;
@@ -97,7 +98,7 @@ void forward_write_filters(const struct hosted_stream *h, const struct account *
     if (from != NULL)
         add_import_filters(&f, h->account, from);
     else if (wants != NULL)
-        add_edge_filters(&f, h->account, wants);
+        add_filters_for_local_interest(&f, h->account, wants);
     if (f.takes_all || (int64_t)f.text.len > most)
         put_filter(out, SLICE_LIT(">"));
     else
@@ -303,8 +304,8 @@ bool forward_write_headers(const struct forward_message *m, slice hdr, enum forw
 
 /* ---- republishing ---- */
 
-/* Writes the stored copy of a republished message, and returns whether it had a receiver. Its live copy has
- * no reply subject, so its Response Topic gets the mark MQTT_UNVOUCHED. */
+/* Writes the stored copy of a republished message, and returns whether it had a receiver. The live message
+ * has no reply subject, so a copy with a Response Topic gets the header MQTT_UNVOUCHED. */
 static bool write_republished(struct hosted_stream *h, const struct stream_message *m, unsigned keeps)
 {
     struct byte_buf hdr = {0};

@@ -590,7 +590,7 @@ slice hosted_mqtt_mark_foreign_reply(slice hdr, struct byte_buf *out)
 }
 
 /* The excess lets MQTT clients log in and remove retained values; takes_reserve refuses new values. Session
- * records always pass if they alone are within the limit, which matters after the limit was lowered. */
+ * records always pass while their own stream is within the limit, as after the limit was lowered. */
 int64_t hosted_mqtt_allowed_excess(const struct hosted_stream *h, int64_t bytes, int64_t limit, int64_t most)
 {
     const bool has_one = stream_config(h->engine)->storage != STORE_MEMORY && limit > 0;

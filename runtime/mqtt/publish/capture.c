@@ -66,7 +66,7 @@ static bool awaits_first_stream_reply(const struct mqtt_ack *a)
     return t != NULL && t->ack == a;
 }
 
-static void begin_first_message_wait(struct mqtt_ack *a, uint32_t key)
+static void await_reply_to_first_publish(struct mqtt_ack *a, uint32_t key)
 {
     struct mqtt_captures *all = &mqtt_of(a->client)->captures;
     const uint64_t bit = UINT64_C(1) << (key >> 1) % 64;
@@ -140,8 +140,7 @@ static void report_failure(struct mqtt_ack *a, const struct mqtt_js_response *an
     }
 }
 
-/* Parses the reply, and returns whether it is a success. An empty reply, as within an atomic batch, is one.
- */
+/* Parses the reply, and returns true for a success or an empty reply, as within an atomic batch. */
 static bool is_stored(const struct mqtt_reply *reply, struct mqtt_js_response *answer)
 {
     return mqtt_parse_response(reply, answer) || (reply->failed == NULL && reply->data.len == 0);
@@ -152,8 +151,7 @@ static bool is_stored(const struct mqtt_reply *reply, struct mqtt_js_response *a
 static void on_reply(void *ctx, const struct mqtt_reply *reply);
 static void on_tick(void *ctx, const struct mqtt_reply *unused);
 
-/* Publishes `m`, which is the capture's message. Returns false, and publishes nothing, on allocation failure
- * or after the loop has stopped. */
+/* Publishes `m`, the message of `x`. Returns false, unsent, on allocation failure or a stopped loop. */
 static bool send_attempt(struct capture *x, enum mqtt_attempt attempt, struct origin *from, struct message *m,
                          bool is_certain)
 {
@@ -221,8 +219,8 @@ static void end_first(struct mqtt_capture_lane *l)
     mqtt_ack_settle(a);
 }
 
-/* Settles the captures that have ended, and sends the others again if the stream may have missed or refused
- * them. This may free the lane. */
+/* Settles the acknowledgements of the finished messages, and resends the others if the stream may have missed
+ * or refused them. This may free the pipeline. */
 static void advance(struct mqtt_capture_lane *l)
 {
     struct client *c = l->client;
@@ -329,7 +327,7 @@ static struct mqtt_capture_lane *get_or_create_capture_pipeline(struct client *c
     return NULL;
 }
 
-/* Publishes `m`, and makes `a` wait for the stream. Returns false without memory or on a stopped loop. */
+/* Returns false on allocation failure or after the loop has stopped. */
 static bool publish_and_await_stream_puback(struct origin *from, struct message *m, struct mqtt_ack *a,
                                             struct mqtt_live_copy how, struct mqtt_captor captor)
 {
@@ -351,7 +349,7 @@ static bool publish_and_await_stream_puback(struct origin *from, struct message 
     QUEUE_APPEND(&l->pipe, &x->piped, next);
     all->bytes += x->piped.size;
     mqtt_ack_wait(a);
-    begin_first_message_wait(a, captor.stream);
+    await_reply_to_first_publish(a, captor.stream);
     return send_attempt(x,
                         how.is_repeat      ? MQTT_ATTEMPT_REPEAT
                         : m->reply.len > 0 ? MQTT_ATTEMPT_REQUEST
@@ -391,7 +389,7 @@ static bool publish_on_confirmed_subject(const struct mqtt_publisher *s, struct 
     if (m->reply.len == 0)
         return false;
     mqtt_ack_wait(a);
-    begin_first_message_wait(a, 0);
+    await_reply_to_first_publish(a, 0);
     mqtt_deliver_live(s->account, s->loop, s->from, m);
     m->reply = SLICE_EMPTY;
     return true;

@@ -224,14 +224,15 @@ static uint64_t hash_of_qos2_message_id(const struct mqtt_publication *p)
     return hash_bytes(slice_str(p->msg_id), 0) | 1;
 }
 
-/* Returns whether an earlier PUBREL has delivered the message to all but the stream that captures it. */
+/* Returns whether an earlier PUBREL delivered the message to everyone except the capturing stream. */
 static bool was_qos2_release_interrupted(const struct mqtt_publication *p, const struct mqtt_ack *a)
 {
     return a != NULL && a->type == CODEC_MQTT_PUBCOMP &&
            mqtt_interrupted_release_hash(a->session, a->id) == (uint32_t)hash_of_qos2_message_id(p);
 }
 
-static void on_released(void *ctx, const struct mqtt_message *stored, const struct mqtt_js_response *answer)
+static void on_qos2_copy_stored(void *ctx, const struct mqtt_message *stored,
+                                const struct mqtt_js_response *answer)
 {
     struct release *r = ctx;
     struct mqtt_ack *a = r->ack;
@@ -296,15 +297,15 @@ static bool release(const struct mqtt_publisher *s, const struct mqtt_publicatio
     struct release *r = must_malloc(sizeof *r);
     *r = (struct release){a, mqtt_message_new(live->subject, live->hdr, live->reply, 0),
                           hash_of_qos2_message_id(p)};
-    if (r->live != NULL && store(s, p, to, a, on_released, r))
+    if (r->live != NULL && store(s, p, to, a, on_qos2_copy_stored, r))
         return true;
     mqtt_message_drop(r->live);
     free(r);
     return false;
 }
 
-static void publish_unacknowledged(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice to,
-                                   struct message *live)
+static void publish_without_client_ack(const struct mqtt_publisher *s, const struct mqtt_publication *p,
+                                       slice to, struct message *live)
 {
     SCOPED_OUT hdr = {};
     mqtt_deliver_live(s->account, s->loop, s->from, live);
@@ -336,7 +337,7 @@ void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publicati
                         .data = p.payload};
     bool ok = m.hdr.len > 0;
     if (ok && a == NULL)
-        publish_unacknowledged(s, &p, slice_make(to, len), &m);
+        publish_without_client_ack(s, &p, slice_make(to, len), &m);
     else if (ok && (is_repeat || a->is_marked))
         ok = mqtt_publish_awaiting_stream(
             s, &m, a, (struct mqtt_live_copy){hash_of_qos2_message_id(&p), .is_repeat = true});

@@ -23,7 +23,7 @@ struct held_ack;
  * NULL on allocation failure, and after the loop has stopped. The result frees itself. */
 struct held_ack *mqtt_hold_ack(struct mqtt_account *, struct net_loop *, struct mqtt_held_ack *held,
                                char room[MQTT_REPLY_MAX], slice *confirmation);
-/* Frees a held PubAck at once, if the copy is not written after all. */
+/* Call it only if the copy is not written after all. Otherwise the held PubAck frees itself. */
 void mqtt_held_ack_free(struct held_ack *);
 
 #endif

@@ -366,7 +366,7 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
     }
 }
 
-static void complete_release(struct mqtt_ack *a)
+static void clear_pubrel_progress(struct mqtt_ack *a)
 {
     a->release_mark = 0;
     mqtt_set_interrupted_release(a->session, a->id, 0);
@@ -383,7 +383,7 @@ static void on_deleted(void *ctx, const struct mqtt_reply *r)
     else if (a->type == CODEC_MQTT_PUBREC)
         write_staged(a);
     else
-        complete_release(a);
+        clear_pubrel_progress(a);
     mqtt_ack_settle(a);
 }
 
@@ -416,7 +416,7 @@ slice mqtt_release_id(const struct mqtt_account *a, const struct mqtt_js_message
     return slice_str(out);
 }
 
-slice mqtt_release_mark_subject(const struct mqtt_js_message *staged, struct codec_out *out)
+slice mqtt_pubrel_record_subject(const struct mqtt_js_message *staged, struct codec_out *out)
 {
     char suffix[24];
     snprintf(suffix, sizeof suffix, "-%llu", (unsigned long long)staged->seq);
@@ -473,7 +473,7 @@ static void end_release(struct mqtt_ack *a, struct mqtt_js_response *answer)
             client_log(a->client, LOG_WRN, "A QoS2 message has left $MQTT_qos2in before its release (pi=%u)",
                        a->id);
     } else {
-        complete_release(a);
+        clear_pubrel_progress(a);
     }
 }
 
@@ -501,12 +501,12 @@ static void on_mapped_copy_reply(void *ctx, const struct mqtt_reply *r)
     mqtt_parse_response(r, &answer);
     if (r->failed != NULL || answer.outcome == MQTT_TRANSIENT)
         mqtt_ack_fail(a, &answer);
-    mqtt_ack_settle(a); /* As in on_release_mark_loaded. NOLINTNEXTLINE(clang-analyzer-unix.Malloc) */
+    mqtt_ack_settle(a); /* As in on_pubrel_record_loaded. NOLINTNEXTLINE(clang-analyzer-unix.Malloc) */
     complete_loaded_pubrels_in_order(a);
 }
 
-/* Repeats the write of a message that an earlier PUBREL has stored, for a server that maps it beyond a leaf
- * link. Returns false if there is no reply to wait for. */
+/* Repeats the write of a message that an earlier PUBREL has stored, so that a server beyond a leaf link
+ * stores its mapped copy. Returns false if there is no reply to wait for. */
 static bool request_mapped_copy(struct mqtt_ack *a, slice id)
 {
     const struct mqtt_js_message *staged = &a->loaded->message;
@@ -537,7 +537,7 @@ static bool request_mapped_copy(struct mqtt_ack *a, slice id)
     return sent;
 }
 
-static void on_release_mark_loaded(void *ctx, const struct mqtt_reply *r)
+static void on_pubrel_record_loaded(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
     SCOPED_RESPONSE answer;
@@ -563,7 +563,7 @@ static void on_loaded(void *ctx, const struct mqtt_reply *r)
     SCOPED_OUT subject = MUST_OUT;
     const bool may_have_mark = mqtt_parse_response(r, a->loaded) && a->loaded->has_message && !a->staged_here;
     if (!may_have_mark ||
-        !load_staged(a, mqtt_release_mark_subject(&a->loaded->message, &subject), on_release_mark_loaded))
+        !load_staged(a, mqtt_pubrel_record_subject(&a->loaded->message, &subject), on_pubrel_record_loaded))
         complete_loaded_pubrels_in_order(a);
 }
 
@@ -656,7 +656,7 @@ static void refuse_properties(struct client *c, const struct codec_mqtt_publish 
 void mqtt_stamp_publisher(struct account *a, const struct client *c, slice subject, struct codec_out *lines)
 {
     const struct share *share = account_share(a);
-    if (!stamp_is_on(share) || !codec_out_ok(lines))
+    if (!stamp_is_enabled_for_account(share) || !codec_out_ok(lines))
         return;
     const bool is_named = c != NULL && c->stamp != NULL && stamp_applies_to_subject(share, subject);
     struct codec_out stamped = {.grow = array_grow_out};

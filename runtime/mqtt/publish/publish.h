@@ -76,8 +76,8 @@ void mqtt_on_pubrel(struct client *c, uint16_t id);
 /* Writes the Nats-Msg-Id under which this staged message is released, and returns it. */
 slice mqtt_release_id(const struct mqtt_account *a, const struct mqtt_js_message *staged,
                       char out[MQTT_RECORD_SUBJECT]);
-/* Appends and returns the subject that marks a staged message as released (upkeep/releases.c). */
-slice mqtt_release_mark_subject(const struct mqtt_js_message *staged, struct codec_out *out);
+/* Appends and returns the subject that records a staged QoS 2 message as released (upkeep/releases.c). */
+slice mqtt_pubrel_record_subject(const struct mqtt_js_message *staged, struct codec_out *out);
 /* Discards the pending acknowledgements of a connection that is closing. */
 void mqtt_drop_acks(struct client *c);
 /* Returns the client as a publisher. The result borrows from the client. */
@@ -97,8 +97,7 @@ struct mqtt_will *mqtt_will_new(const struct codec_mqtt_connect *p);
 void mqtt_will_settle(struct mqtt_session *s);
 /* Returns whether only another site can check the user of the session's will. */
 bool mqtt_will_needs_remote_login_check(const struct mqtt_session *s);
-/* Returns whether an account is being loaded, without which the will's user cannot be checked. The will may
- * be NULL. */
+/* Returns whether the check of the will's user must wait for an account to load. `w` may be NULL. */
 bool mqtt_will_awaits_account(const struct mqtt_host *h, const struct mqtt_will *w);
 /* Returns whether the client has a will to store in its session record, so that it is published even after a
  * server crash. */

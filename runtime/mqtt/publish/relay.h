@@ -20,7 +20,7 @@
 /* Sets a->relay, unless it is set. After an allocation failure it stays NULL, and the caller tries again
  * later. */
 void mqtt_relay_start(struct mqtt_account *a, struct net_loop *l);
-/* [any] Sets a->relay on a host that only relays. */
+/* [any] Sets a->relay on a server that has no MQTT listener. */
 void mqtt_relay_new(struct mqtt_account *a);
 /* [any loop] Returns whether the account's relay will write the copy. A reply subject then gets a PubAck. */
 bool mqtt_relay_accept_copy(struct mqtt_account *a, struct net_loop *l, const struct mqtt_relay_copy *copy);

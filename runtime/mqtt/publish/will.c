@@ -103,7 +103,7 @@ static void publish_as(const struct mqtt_publisher *s, const struct mqtt_will *w
     char msg_id[MQTT_NAME] = "";
     SCOPED_OUT lines = {.grow = array_grow_out}, reply = MUST_OUT;
     const struct mqtt_stamp client = {slice_str(s->session->hash), s->session->lifecycle.connected};
-    if (w->retain && mqtt_sync_client_has_moved(s->account->sync, w->subject, client))
+    if (w->retain && mqtt_sync_has_client_left_domain(s->account->sync, w->subject, client))
         return;
     /* The message ID deduplicates a repeated will. A clean start publishes the previous connection's will
      * under its own connect time, and so adds "-last". On a single server, a closing connection stores its

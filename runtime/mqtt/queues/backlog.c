@@ -15,7 +15,7 @@ enum {
     /* The most filters that are passed to the store, which uses them to skip messages without reading
      * them. */
     STORE_FILTERS_MAX = 64,
-    LOOK_BATCHES_MAX = 16384 / QUEUES_BATCH, /* The most reads for one request about a backlog. */
+    LOOK_BATCHES_MAX = 16384 / QUEUES_BATCH, /* The most reads for one request about a queue's messages. */
 };
 
 /* ---- the ring ---- */
@@ -392,8 +392,7 @@ enum store_rc queue_refill(struct queues *t, struct queue *q)
     return rc;
 }
 
-/* Adds the unexpired messages of from..last that match the filter to *count. Without a queue, all that match
- * count. */
+/* Adds the unexpired matches in from..last to *count. If `q` is NULL, only `filter` selects the messages. */
 static bool add_unexpired(struct queues *t, const struct queue *q, struct store_filter filter, uint64_t from,
                           uint64_t last, uint64_t *count)
 {

@@ -38,7 +38,6 @@ void queue_note_drop(struct queues *t, struct queue *q)
     queue_watch(t, q);
 }
 
-/* Returns the words that precede the queue's label in a log message. */
 static const char *queue_kind_text(const struct queue *q)
 {
     return queue_is_forwarding(q)         ? "the queue for"
@@ -84,7 +83,7 @@ static bool drops_when_store_is_full(const struct queues *t, const struct queue 
            (is_offline(t, q) || (is_behind && t->now - q->behind_at >= QUEUES_STUCK_AFTER));
 }
 
-static bool any_drops_when_store_is_full(const struct queues *t)
+static bool may_any_queue_drop_when_full(const struct queues *t)
 {
     return t->term.limits.give_way || t->term.followers > 0;
 }
@@ -352,7 +351,7 @@ void queues_relieve(struct queues *t)
 {
     struct queues_relief *r = &t->term.relief;
     const struct stream_config *config = stream_config(t->stream);
-    if (!any_drops_when_store_is_full(t) && !r->dropping)
+    if (!may_any_queue_drop_when_full(t) && !r->dropping)
         return;
     if (t->now < r->next_at || stream_visible(t->stream) < r->awaited ||
         config->retention != RETENTION_INTEREST)
@@ -390,7 +389,7 @@ void queues_relieve(struct queues *t)
 
 bool queues_make_room(struct queues *t, uint64_t bytes)
 {
-    if (!any_drops_when_store_is_full(t))
+    if (!may_any_queue_drop_when_full(t))
         return false;
     const struct queues_room room = t->sink.room(t->sink.ctx);
     if (room.limit == 0)

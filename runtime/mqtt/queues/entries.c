@@ -32,7 +32,7 @@ static void encode(const struct queue *q, struct byte_buf *b)
                                            .has_position = true,
                                            .position = f->position});
     }
-    queue_spec_append_long_read_rules(b, &spec);
+    queue_spec_put_long_permissions(b, &spec);
 }
 
 static void set_entry_size(struct queues *t, struct queue *q, size_t body)
@@ -104,7 +104,7 @@ static void load_entry(struct queues *t, slice name, uint64_t seq, slice data)
     SCOPED_BUF rules = {0};
     struct queue *q = queue_slot(t, name);
     queue_clear(t, q);
-    if (data.len > 0 && !(queue_spec_read(data, &spec) && queue_spec_take_long_rules(&spec, &rules)) &&
+    if (data.len > 0 && !(queue_spec_read(data, &spec) && queue_spec_take_long_permissions(&spec, &rules)) &&
         !rules.failed) {
         char line[100];
         snprintf(line, sizeof line, "the queue entry at sequence %llu cannot be read",

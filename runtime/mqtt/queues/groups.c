@@ -16,7 +16,6 @@ bool queues_is_session_consumer(slice consumer)
            queue_name_is_valid(slice_first(consumer, QUEUE_NAME));
 }
 
-/* Returns true if the consumer belongs to a shared subscription or to a session. */
 static bool is_mqtt_consumer(slice consumer)
 {
     return slice_starts(consumer, SLICE_LIT(QUEUES_GROUPS)) || queues_is_session_consumer(consumer);

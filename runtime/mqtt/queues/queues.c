@@ -303,7 +303,7 @@ static void tick(struct queues *t)
         tick_queue(t, q, &lines);
     }
     queues_expire_links(t);
-    queues_expire_uploads(t);
+    queues_expire_partial_requests(t);
     queues_find_groups(t);
     queues_log_evictions(t);
     queues_forget_publishers(t);

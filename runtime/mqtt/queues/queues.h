@@ -22,7 +22,7 @@ enum { QUEUES_REPLY_KEY = 32 /* bytes */ };
 /* The limits on a queue's unsent messages. 0 means no limit. */
 struct queue_limits {
     uint64_t messages, bytes;
-    bool give_way; /* In a store that is nearly full, offline and slow queues drop messages. */
+    bool give_way; /* In a nearly full store, the queues of offline and slow sessions drop messages. */
 };
 
 /* The storage limit that is closest to being reached, and the bytes that one replica may still add. A `limit`
@@ -97,11 +97,11 @@ bool queues_describe_largest_if_store_fills(const struct queues *, struct codec_
 uint64_t queues_term(const struct queues *);
 /* Returns whether a forwarding queue has been added or deleted since the last call. */
 bool queues_followers_have_changed(struct queues *);
-/* Calls `fn` with the target of each forwarding queue, and with a reply subject that names this store. */
+/* Calls `fn` with the domain or account of each forwarding queue, and a reply subject naming this stream. */
 void queues_report_followers(const struct queues *, void (*fn)(void *ctx, slice target, slice own_reply),
                              void *ctx);
 bool queues_have_forwarding_queue(struct queues *, slice name);
-/* Deletes the forwarding queues of accounts that hold no message. Returns whether others are left. */
+/* Deletes each empty forwarding queue that serves an account. Returns whether non-empty ones are left. */
 bool queues_delete_empty_account_queues(struct queues *, int64_t now);
 
 enum queues_verdict {

@@ -306,7 +306,7 @@ static inline struct queue_item *queue_item_at(const struct queue *q, uint32_t i
 
 /* Returns the queue with this name, or NULL if there is none or it is deleted. */
 struct queue *queue_find(const struct queues *, slice name);
-/* Returns the queue with this name, or creates it marked as deleted. */
+/* Returns the queue with this name. If there is none, it adds an entry that is marked as deleted. */
 struct queue *queue_slot(struct queues *, slice name);
 /* Empties the queue and marks it as deleted, in memory. */
 void queue_clear(struct queues *, struct queue *);
@@ -323,7 +323,6 @@ bool queue_filter_holds(const struct queue_filter *, uint64_t seq, slice subject
 bool queue_delivers(struct queues *, const struct queue *, uint64_t seq, slice subject);
 /* Returns whether a paused filter of the queue holds the message. */
 bool queue_withholds(struct queues *, const struct queue *, uint64_t seq, slice subject);
-/* Returns whether a queue keeps the message in the stream by a QUEUES_PIN filter. */
 bool queues_have_pinned_message(struct queues *, uint64_t seq);
 /* Returns the queue's filter for this spec, or NULL. */
 struct queue_filter *queue_filter_find(const struct queue *, const struct queue_filter_spec *);
@@ -423,9 +422,8 @@ void queues_forget_publishers(struct queues *);
 /* Returns whether a forwarding queue may have this label and name. */
 bool queue_label_is_forwarding(slice label, slice name);
 bool queue_forwards_to_domain(const struct queue *);
-/* Returns whether a forwarding queue's reader has the message already, and so gets it without contents. */
+/* If so, the forwarding queue delivers the message without its contents. */
 bool queue_follower_already_has_message(const struct queue *, slice hdr);
-/* Returns whether a message with these headers has been forwarded from this domain. */
 bool queues_was_forwarded_from_this_domain(const struct queues *, slice hdr);
 
 /* ---- groups.c ---- */
@@ -458,8 +456,7 @@ void queues_send_replies(struct queues *, struct queue_replies *, uint64_t throu
 void queues_free_replies(struct queue_replies *);
 /* Forgets the servers that have been silent for too long, and their readers. */
 void queues_expire_links(struct queues *);
-/* Forgets the requests whose remaining parts are overdue. */
-void queues_expire_uploads(struct queues *);
+void queues_expire_partial_requests(struct queues *);
 /* Notifies the linked servers that this server no longer leads, so that they look for the next leader at
  * once. */
 void queues_notify_links(struct queues *);

@@ -224,7 +224,7 @@ static bool precedes_deletion(struct queues *t, const struct queue_spec *spec)
 
 /* ---- the verbs ---- */
 
-static void put_reply_key(struct queues *t, const struct queue *q, struct byte_buf *b)
+static void put_reply_encryption_key(struct queues *t, const struct queue *q, struct byte_buf *b)
 {
     uint8_t key[QUEUES_REPLY_KEY];
     char hex[2 * sizeof key + 1];
@@ -247,7 +247,7 @@ static void answer_open(struct queues *t, const struct queue *q, const struct qu
     put_number(&b, ",\"newest\":", queue_messages(q) > 0 ? q->newest : 0);
     put_number(&b, ",\"delivered\":{\"stream_seq\":", q->newest_sent);
     put_number(&b, "},\"seq\":", stream_last_proposed(t->stream));
-    put_reply_key(t, q, &b);
+    put_reply_encryption_key(t, q, &b);
     buf_slice(&b,
               created ? SLICE_LIT(",\"did_create\":true,\"positions\":[") : SLICE_LIT(",\"positions\":["));
     for (const char *comma = ""; queue_filter_next(&r, &f); comma = ",")
@@ -295,7 +295,8 @@ static void on_open(struct queues *t, const struct stream_message *m)
 {
     struct queue_spec spec;
     SCOPED_BUF rules = {0};
-    if (m->data.len == 0 || !queue_spec_read(m->data, &spec) || !queue_spec_take_long_rules(&spec, &rules)) {
+    if (m->data.len == 0 || !queue_spec_read(m->data, &spec) ||
+        !queue_spec_take_long_permissions(&spec, &rules)) {
         refuse(t, m->reply, rules.failed ? QUEUE_UNAVAILABLE : QUEUE_BAD_REQUEST,
                rules.failed ? "out of memory" : "bad request", 0);
         return;
@@ -321,7 +322,7 @@ struct queue_upload {
     uint8_t bytes[];
 };
 
-static struct queue_upload *begin_upload(struct queues *t, const struct queue_part *p)
+static struct queue_upload *begin_multipart_request(struct queues *t, const struct queue_part *p)
 {
     enum { UPLOADS_MAX = 64 << 20 }; /* bytes */
     const bool fits = p->total <= UPLOADS_MAX &&
@@ -336,25 +337,25 @@ static struct queue_upload *begin_upload(struct queues *t, const struct queue_pa
     return u;
 }
 
-static void free_upload(struct queues *t, struct queue_upload *u)
+static void free_multipart_request(struct queues *t, struct queue_upload *u)
 {
     t->term.upload_bytes -= sizeof *u + u->total;
     free(u);
 }
 
-static bool keep_upload_unless_expired(void *queues, struct table_link *item)
+static bool keep_unexpired_multipart_request(void *queues, struct table_link *item)
 {
     struct queues *t = queues;
     struct queue_upload *u = CONTAINER_OF(item, struct queue_upload, item.link);
     if (t->now - u->heard_at < LINK_TIMEOUT)
         return true;
-    free_upload(t, u);
+    free_multipart_request(t, u);
     return false;
 }
 
-void queues_expire_uploads(struct queues *t)
+void queues_expire_partial_requests(struct queues *t)
 {
-    table_sweep(&t->term.uploads, keep_upload_unless_expired, t);
+    table_sweep(&t->term.uploads, keep_unexpired_multipart_request, t);
 }
 
 /* Only the last part has a reply subject. After a refusal the session sends all parts again. */
@@ -367,7 +368,7 @@ static void on_request_part(struct queues *t, const struct stream_message *m)
     }
     struct queue_upload *u = table_get(&t->term.uploads, slice_make(&p.request, sizeof p.request));
     if (u == NULL && p.offset == 0)
-        u = begin_upload(t, &p);
+        u = begin_multipart_request(t, &p);
     if (u == NULL || u->received != p.offset || u->total != p.total) {
         refuse(t, m->reply, QUEUE_UNAVAILABLE, "a part of the request is missing", 0);
         return;
@@ -379,7 +380,7 @@ static void on_request_part(struct queues *t, const struct stream_message *m)
         return;
     table_drop(&t->term.uploads, &u->item);
     on_open(t, &(struct stream_message){.reply = m->reply, .data = slice_make(u->bytes, u->total)});
-    free_upload(t, u);
+    free_multipart_request(t, u);
 }
 
 /* Writes the label and the name of the forwarding queue for a hub without a domain. The name of the bridge
@@ -416,7 +417,7 @@ static void on_follow_request(struct queues *t, const struct stream_message *m)
         refuse(t, m->reply, QUEUE_BAD_REQUEST, "bad request", 0);
         return;
     }
-    /* The key's secret is logged before the queue's entry, so it is durable when the reply is sent. */
+    /* The key's secret precedes the queue's entry in the log, so it is durable before the reply is sent. */
     if (spec.label.ptr[0] == MQTT_TARGET_ACCOUNT &&
         !t->sink.reply_key(t->sink.ctx, slice_first(spec.label, MQTT_TARGET),
                            (uint8_t[QUEUES_REPLY_KEY]){0})) {

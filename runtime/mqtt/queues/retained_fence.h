@@ -13,7 +13,7 @@
 
 #include "mqtt/hooks.h"
 
-/* Returns whether the write may be stored, and then notes its writer. An unordered write always passes. */
+/* Returns whether the write may be stored, and then records its writer. One without a queue_order passes. */
 bool retained_fence_admit_write_unless_late(struct mqtt_writers *fence, slice subject, slice reply,
                                             int64_t now);
 

@@ -15,7 +15,7 @@ enum {
     FLAG_RESUMES = 8,
     FLAG_RESTRICTED = 16,
     FLAG_INHERITS = 32,
-    FLAG_RULES = 64 /* The subject is RULES_PREFIX and a chunk of the read rules, two letters per byte. */
+    FLAG_RULES = 64 /* The subject is RULES_PREFIX and a chunk of the read permissions, in letters. */
 };
 
 #define RULES_PREFIX "$MQTT.rules."
@@ -124,8 +124,8 @@ bool queue_spec_read(slice bytes, struct queue_spec *s)
            (s->inbox.len == 0 || queue_inbox_is_valid(s->inbox));
 }
 
-/* Appends oversized read rules as filters. Each chunk begins with its offset, so no two filters are equal. */
-void queue_spec_append_long_read_rules(struct byte_buf *b, const struct queue_spec *s)
+/* Each chunk of the permissions becomes a filter that begins with its offset, so no two are equal. */
+void queue_spec_put_long_permissions(struct byte_buf *b, const struct queue_spec *s)
 {
     enum { PIECE = 512 };
     for (size_t at = 0; s->rules.len > QUEUE_SHORT_RULES_MAX && at < s->rules.len; at += PIECE) {
@@ -145,7 +145,7 @@ void queue_spec_append_long_read_rules(struct byte_buf *b, const struct queue_sp
     }
 }
 
-bool queue_spec_take_long_rules(struct queue_spec *s, struct byte_buf *room)
+bool queue_spec_take_long_permissions(struct queue_spec *s, struct byte_buf *room)
 {
     struct byte_reader r = byte_reader_of(s->filters);
     struct queue_filter_spec f;
@@ -225,7 +225,7 @@ static void encode_u32_as_letters(uint8_t out[8], uint32_t value)
     put_u64(out, ((x | x << 4) & NIBBLES) + EIGHT_A);
 }
 
-/* Decodes eight of the letters "a" to "p". Sets bits in *bad for any other byte. */
+/* Sets bits in *bad for any byte other than the letters "a" to "p". */
 static uint32_t decode_u32_from_letters(const uint8_t text[8], uint64_t *bad)
 {
     uint64_t x = get_u64(text) - EIGHT_A;

@@ -55,10 +55,10 @@
 
 enum {
     QUEUE_FOLLOWER = 1,
-    /* The most bytes of a queue's read rules. They cost time for each message and each write of the entry. */
+    /* The most bytes of a queue's read permissions. They slow each message and each write of the entry. */
     QUEUE_RULES_MAX = 4 << 20,
-    /* Release 0.6.0 reads at most this many bytes of read rules from a queue_spec. Longer rules are appended
-     * as filters, which match nothing in that release. */
+    /* Release 0.6.0 reads at most this many bytes of read permissions from a queue_spec. Longer ones are
+     * appended as filters, which match nothing in that release. */
     QUEUE_SHORT_RULES_MAX = 65536,
     /* The length of a queue's name, which is the hash of the client ID in letters and digits. */
     QUEUE_NAME = 8,
@@ -149,18 +149,18 @@ void queue_order_mark_relayed(slice reply, uint32_t store, struct byte_buf *out)
 bool queue_order_is_relayed(slice reply, uint32_t store);
 
 /* To write a spec, call queue_spec_write once, then queue_filter_write for each filter, and last
- * queue_spec_append_long_read_rules. */
+ * queue_spec_put_long_permissions. */
 void queue_spec_write(struct byte_buf *, const struct queue_spec *);
 void queue_filter_write(struct byte_buf *, const struct queue_filter_spec *);
-void queue_spec_append_long_read_rules(struct byte_buf *, const struct queue_spec *);
+void queue_spec_put_long_permissions(struct byte_buf *, const struct queue_spec *);
 void queue_part_write(struct byte_buf *, const struct queue_part *);
 void queue_ack_write(struct byte_buf *, const struct queue_ack *);
 
 /* These return false if the bytes are malformed. The results point into the bytes. */
 bool queue_spec_read(slice bytes, struct queue_spec *);
-/* Extracts oversized read rules from the filters of a parsed spec into `room`, which the caller frees.
+/* Extracts oversized read permissions from the filters of a parsed spec into `room`, which the caller frees.
  * Returns false if they are malformed, or if room->failed is set. */
-bool queue_spec_take_long_rules(struct queue_spec *, struct byte_buf *room);
+bool queue_spec_take_long_permissions(struct queue_spec *, struct byte_buf *room);
 bool queue_part_read(slice bytes, struct queue_part *);
 bool queue_ack_read(slice bytes, struct queue_ack *);
 /* Takes the next of `filters`. Returns false at their end. */

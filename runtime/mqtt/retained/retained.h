@@ -76,7 +76,7 @@ size_t mqtt_retained_evict(struct mqtt_account *a, struct net_loop *l, uint32_t 
 /* [loop l] Deletes the messages whose expiry interval has passed, from the index and the stream. */
 void mqtt_retained_expire(struct mqtt_account *a, struct net_loop *l);
 
-/* The remedy for data that only a Go server before 2.15 has left. */
+/* The advice in the error for a stream that a Go server before 2.15 has left in its old layout. */
 #define MQTT_OLD_LAYOUT_REMEDY \
     "run the Go server 2.15 on this store once, and log in to it with an MQTT client of the account"
 

@@ -108,7 +108,7 @@ static bool is_from_later_connection(const struct mqtt_message *m, struct mqtt_s
     return slice_eq(writer.domain, client.domain) && writer.time > client.time;
 }
 
-bool mqtt_sync_client_has_moved(const struct mqtt_sync *y, slice subject, struct mqtt_stamp client)
+bool mqtt_sync_has_client_left_domain(const struct mqtt_sync *y, slice subject, struct mqtt_stamp client)
 {
     struct mqtt_message *m = y != NULL ? mqtt_retained_find(y->account->retained, subject) : NULL;
     bool has_moved = m != NULL && mqtt_sync_is_foreign(y, m->hdr) && is_from_later_connection(m, client);
@@ -298,7 +298,7 @@ bool mqtt_sync_domain_has_pulled(const struct mqtt_sync *y, slice domain)
 
 /* ---- wants ---- */
 
-/* Returns the want's serial, or 0 for an invalid filter. The lock is held. */
+/* Returns the serial number of the filter's mqtt_want, or 0 if it is invalid. The caller holds the lock. */
 static uint64_t add_or_renew_want(struct mqtt_sync *y, struct net_loop *l, slice filter)
 {
     SCOPED_OUT subject =

@@ -2,9 +2,9 @@
  *
  * While the link is up, a retained write reaches the other domain's stream by interest. Each end *pulls* what
  * it may have missed: when the link returns, when such a write has not reached its index, and every five
- * minutes. Of two values or removals, the one with the later stamp wins (message.h). An edge server
- * (mqtt/delivery/edge.h) takes only the topics of its clients' filters and of its own values, and pulls
- * those of a new filter before its SUBACK. It takes all topics while a hub does not answer pulls.
+ * minutes. Of two values or removals, the one with the later time wins (message.h). An edge server
+ * (mqtt/delivery/edge.h) takes only the topics of its clients' filters and of its own values, and pulls those
+ * of a new filter before its SUBACK. It takes all topics while a hub does not answer pulls.
  *
  * Owner thread: the first loop, unless a function is marked. `y` may be NULL: the server has no leaf
  * connections. */
@@ -19,7 +19,7 @@
 /* How long a hub keeps removal markers for a leaf node that is away. */
 #define MQTT_PEER_FORGET (NS_PER_SECOND * 7 * 86400)
 
-/* [any, under the host's lock] Sets a->sync if the account needs it. */
+/* [any, under the lock of struct mqtt_host] Sets a->sync if the account needs it. */
 void mqtt_sync_new(struct mqtt_account *a);
 /* [any, once] Starts the work after the account's streams are ready. */
 void mqtt_sync_start(struct mqtt_sync *y);
@@ -47,8 +47,8 @@ bool mqtt_sync_domain_has_pulled(const struct mqtt_sync *y, slice domain);
  * with these headers, and could offer it to this hub. Returns an empty slice if there is none. */
 slice mqtt_sync_domain_with_older_value(const struct mqtt_sync *y, slice hdr);
 
-/* [any] Appends the header lines that stamp a new retained message. `client` is its MQTT_CLIENT_STAMP or
- * MQTT_WILL_STAMP. */
+/* [any] Appends the header lines with the domain and time of a new retained message. `client` is its
+ * MQTT_CLIENT_STAMP or MQTT_WILL_STAMP. */
 void mqtt_sync_stamp(struct mqtt_sync *y, slice subject, struct mqtt_stamp client, bool is_will,
                      struct codec_out *hdr);
 /* [any] Returns whether the headers have the stamp of another domain. */
@@ -66,7 +66,7 @@ void mqtt_sync_defend(struct mqtt_sync *y, struct mqtt_message *m);
  * never sees a removal that is replaced at once. */
 void mqtt_sync_own_removal(struct mqtt_sync *y, slice subject, slice hdr);
 /* [any] Returns whether the client has since connected to another domain, and written the topic there. */
-bool mqtt_sync_client_has_moved(const struct mqtt_sync *y, slice subject, struct mqtt_stamp client);
+bool mqtt_sync_has_client_left_domain(const struct mqtt_sync *y, slice subject, struct mqtt_stamp client);
 /* [any] Returns whether `will` is the will of a client that has written `value` over a later connection, in
  * another domain. The value then wins, whatever their times are. */
 bool mqtt_sync_is_late_will(const struct mqtt_message *will, const struct mqtt_message *value);

@@ -86,7 +86,7 @@ struct mqtt_sync {
     bool is_edge, is_hub, has_hub, has_one_hub, is_clustered, may_extend_hub;
     bool has_other_hub; /* This server may extend a hub, and has met one that it does not extend. */
     char plain[MQTT_HASH + 1], site[MQTT_HASH + 1]; /* The hashes of the domain, and of the site if any. */
-    /* The hash that stamps this server's values: `plain` or `site`. It can only change to `site`. */
+    /* The hash in this server's retained values: `plain` or `site`. It can only change to `site`. */
     const char *_Atomic domain;
     pthread_mutex_t lock; /* Guards `wants` and `serial`. */
     struct table wants;

@@ -29,13 +29,13 @@ static const char *name_of(uint16_t id, uint64_t seq, char out[MQTT_NAME])
 
 /* ---- using a copy ---- */
 
-void mqtt_copy_load(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_session_reply_fn *fn)
+void mqtt_load_unacked_copy(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_session_reply_fn *fn)
 {
     char name[MQTT_NAME];
     mqtt_side_message_load(s, name_of(e->id, e->source.seq, name), fn, NULL);
 }
 
-struct mqtt_message *mqtt_copy_read(slice body)
+struct mqtt_message *mqtt_parse_unacked_copy(slice body)
 {
     struct byte_reader r = byte_reader_of(body);
     const slice subject = take_bytes(&r, take_uv(&r));
@@ -54,7 +54,7 @@ static void on_deleted(struct mqtt_session *s, void *, struct mqtt_js_response *
                         mqtt_error_text(&answer->error, why));
 }
 
-void mqtt_copy_discard(struct mqtt_session *s, struct mqtt_entry *e)
+void mqtt_discard_unacked_copy(struct mqtt_session *s, struct mqtt_entry *e)
 {
     char name[MQTT_NAME];
     if (e->has_copy)

@@ -8,7 +8,7 @@
 
 #define CHECK_INTERVAL_NS NS_PER_SECOND
 
-/* The checks go on for longer than an election, for which the write of a retained value may have to wait. */
+/* CHECKS seconds outlast a leader election, which can delay the write of a retained value. */
 enum { BITS = 8192, HASHES = 3, CHECKS = 12 };
 
 struct mqtt_crossing {

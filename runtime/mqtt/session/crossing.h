@@ -14,8 +14,7 @@
 
 #include "mqtt/session/session.h"
 
-/* [loop] Schedules the later checks for retained values that were published concurrently with the SUBSCRIBE
- * of a filter, whose retained messages have just been queued. */
+/* [loop] Call it after a new filter's retained messages have been queued. It schedules the later checks. */
 void mqtt_crossing_watch(struct mqtt_session *, struct mqtt_filter *);
 /* [any loop, under the lock of the client's outbox] Records that the client has had a live message on this
  * subject, so that the checks do not send its retained value too. */

@@ -294,7 +294,7 @@ static bool sends_for_all_filters(struct mqtt_session *s, const struct sub *sub,
            (!all.stored || !has_copy);
 }
 
-/* Warns once for each account that a message of QoS 1 or 2 has no stored copy (mqtt/delivery/copy.h). */
+/* Warns once per account (see mqtt/delivery/copy.h). */
 static void warn_of_missing_copy(const struct delivery *d, struct mqtt_account *a, slice subject)
 {
     enum { SUBJECT_MAX = 200 };

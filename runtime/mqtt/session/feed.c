@@ -366,8 +366,7 @@ static void run_arrival(struct net_task *task, struct net_loop *)
     free(a);
 }
 
-/* [any loop] Returns a queue entry for a consumer's delivery. Beyond QUEUE_BYTES_MAX the entry holds only the
- * sequence, and not the message. */
+/* [any loop] Beyond QUEUE_BYTES_MAX the new queue entry holds only the sequence, and not the message. */
 static struct mqtt_entry *new_entry(struct mqtt_feed *f, const struct message *m, uint64_t seq)
 {
     const slice prefix = SLICE_LIT("$MQTT.msgs.");

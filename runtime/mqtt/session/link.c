@@ -59,7 +59,7 @@ static size_t max_queue_request_size(const struct mqtt_account *a)
     return a->store_is_remote && limit >= LEAST ? (size_t)limit : SIZE_MAX;
 }
 
-/* The hub's max_payload may be lower than this server's, so requests with long read rules are split. */
+/* The hub's max_payload may be lower than this server's, so requests with long permissions are split. */
 static bool should_split_request(const struct mqtt_account *a, size_t size)
 {
     return size > max_queue_request_size(a) ||

@@ -112,7 +112,7 @@ void mqtt_order_omit_superseded_retained(const struct mqtt_session *s, const str
     free(omits);
 }
 
-/* Returns the filter for which this retained value was fetched from another domain, or NULL. */
+/* The value was fetched from another domain. Returns NULL if no filter has requested it. */
 static struct mqtt_filter *find_filter_that_pulled_retained_value(const struct mqtt_session *s,
                                                                   const struct mqtt_live *m)
 {

@@ -59,7 +59,7 @@ static void update_lagging_count(struct mqtt_feed *f)
     f->behind = behind;
 }
 
-static void set_backlog_before_retained(struct mqtt_feed *f, uint64_t owed)
+static void set_msgs_due_before_retained(struct mqtt_feed *f, uint64_t owed)
 {
     f->session->queue.owed += owed - f->owed;
     f->owed = owed;
@@ -69,7 +69,7 @@ void mqtt_queue_set_backlog(struct mqtt_feed *f, uint64_t backlog)
 {
     f->backlog = backlog;
     if (f->owed > backlog)
-        set_backlog_before_retained(f, backlog);
+        set_msgs_due_before_retained(f, backlog);
     update_lagging_count(f);
 }
 
@@ -81,7 +81,7 @@ static void hold_retained_until(struct mqtt_queue *q, uint64_t seq)
 void mqtt_queue_advance_backlog(struct mqtt_feed *f, uint64_t seq, uint64_t backlog)
 {
     if (f->owed > 0) {
-        set_backlog_before_retained(f, f->owed - 1);
+        set_msgs_due_before_retained(f, f->owed - 1);
         hold_retained_until(&f->session->queue, seq);
     }
     mqtt_queue_set_backlog(f, backlog);
@@ -91,7 +91,7 @@ void mqtt_queue_hold_retained_for_backlog(struct mqtt_feed *f)
 {
     if (f->filter == NULL || f->shared)
         return;
-    set_backlog_before_retained(f, f->backlog);
+    set_msgs_due_before_retained(f, f->backlog);
     if (f->waiting > 0)
         hold_retained_until(&f->session->queue, f->accepted);
 }
@@ -323,7 +323,7 @@ void mqtt_entry_finish(struct mqtt_session *s, struct mqtt_entry *e)
     }
     remove_from_list_or_heap(&s->queue, e);
     acknowledge(s, e);
-    mqtt_copy_discard(s, e);
+    mqtt_discard_unacked_copy(s, e);
     destroy(s, e);
     mqtt_session_wake(s);
 }
@@ -334,7 +334,7 @@ static void release(struct mqtt_session *s, struct mqtt_entry *e)
 {
     move(s, e, MQTT_ENTRY_RELEASED);
     acknowledge(s, e);
-    mqtt_copy_discard(s, e);
+    mqtt_discard_unacked_copy(s, e);
     clear_source(&s->queue, e);
     mqtt_entry_set_message(&s->queue, e, NULL);
     if (s->queue.loading == e)
@@ -707,7 +707,7 @@ static void detach_entry(struct mqtt_session *s, struct mqtt_entry *e)
         (!shared && e->qos == 1 && s->client != NULL && !mqtt_is_v5(s->client) &&
          !(lasts && (e->sent_at != 0 || e->restored)))) {
         remove_from_list_or_heap(&s->queue, e);
-        mqtt_copy_discard(s, e);
+        mqtt_discard_unacked_copy(s, e);
         destroy(s, e);
         return;
     }
@@ -753,10 +753,10 @@ void mqtt_queue_forget_filter(struct mqtt_session *s, struct mqtt_filter *f)
         for (struct mqtt_entry *e = parked ? s->queue.parked.first : s->queue.publishes.first, *next;
              e != NULL; e = next) {
             next = e->next;
-            const bool is_adrift = e->filter == NULL && e->source.feed != NULL; /* for overlapping filters */
+            const bool is_adrift = e->filter == NULL && e->source.feed != NULL; /* for several filters */
             if ((e->filter != f && !is_adrift) || (e->source.feed != NULL && e->source.feed != s->reader))
                 continue;
-            /* A retained message needs no queue, but it is resent only if the session is persistent. */
+            /* A retained message needs no stored queue, but only a persistent session resends it. */
             const bool is_begun = !parked && (e->retained ? !s->lifecycle.clean : s->reader != NULL) &&
                                   (e->sent_at != 0 || e->restored);
             if (is_begun && e->source.feed != NULL)

@@ -40,10 +40,10 @@ struct mqtt_message *mqtt_loaded_message(const struct mqtt_entry *e, const struc
 void mqtt_stored_load(struct mqtt_session *s, uint64_t seq, mqtt_session_reply_fn *fn, void *ctx);
 
 /* copies.c: requests the copy of the entry's message, like mqtt_session_request. */
-void mqtt_copy_load(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_session_reply_fn *fn);
+void mqtt_load_unacked_copy(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_session_reply_fn *fn);
 /* Returns the message in a stored copy, which the caller drops. NULL: malformed, or no memory. */
-struct mqtt_message *mqtt_copy_read(slice body);
-void mqtt_copy_discard(struct mqtt_session *s, struct mqtt_entry *e);
+struct mqtt_message *mqtt_parse_unacked_copy(slice body);
+void mqtt_discard_unacked_copy(struct mqtt_session *s, struct mqtt_entry *e);
 
 /* pace.c: returns whether the next stored message has to wait for the socket. */
 bool mqtt_socket_is_full(struct mqtt_session *s);
@@ -72,7 +72,6 @@ static inline bool mqtt_entry_is_shared(const struct mqtt_entry *e)
 /* Lets the session's queue move past a sent message, and keep only that message by a QUEUES_PIN filter
  * (mqtt/queues/wire.h). The caller must save the record and open the queue again. */
 void mqtt_entry_pin(struct mqtt_session *s, struct mqtt_entry *e);
-/* Returns whether only a QUEUES_PIN filter keeps the message of an entry in `publishes`. */
 static inline bool mqtt_entry_is_pinned(const struct mqtt_entry *e)
 {
     return e->source.feed == NULL && e->source.seq != 0 && !e->retained && e->ack == NULL;

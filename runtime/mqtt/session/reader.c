@@ -20,8 +20,8 @@
 #define GAP_DELAY      (NS_PER_SECOND / 10)
 
 enum { READ_AHEAD = 64 }; /* Messages that are fetched beyond the client's window. */
-/* The number of later deliveries that an unacknowledged message may keep in the stream. The queue then moves
- * on, and keeps only that message by a QUEUES_PIN filter. */
+/* How many later messages an unacknowledged one may keep in the stream. Beyond that, the queue releases them,
+ * and keeps only the unacknowledged message by a QUEUES_PIN filter. */
 enum { PASSED_MAX = 1024, PASSED_BYTES_MAX = 1 << 20 };
 
 static void send_queue_request(struct mqtt_feed *f, const char *verb, const struct byte_buf *body,
@@ -236,8 +236,8 @@ static bool overlaps_restricted_filter(const void *session, slice pattern)
     return false;
 }
 
-/* Returns a copy of the read rules. If they are long, only those that `is_wanted` accepts are copied. Returns
- * NULL if even those are too large for a queue. */
+/* Returns a copy of the read permissions. If they are long, only the patterns that `is_wanted` accepts are
+ * copied. Returns NULL if even those are too large for a queue. */
 static char *copy_rules(slice rules, bool (*is_wanted)(const void *ctx, slice pattern), const void *ctx)
 {
     SCOPED_OUT few = MUST_OUT;
@@ -461,7 +461,7 @@ static void write_spec(struct mqtt_session *s, struct queue_spec spec, struct by
         }
     }
     write_pins(s, body);
-    queue_spec_append_long_read_rules(body, &spec);
+    queue_spec_put_long_permissions(body, &spec);
 }
 
 const char *mqtt_reader_prepare_open(struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body)
@@ -484,7 +484,7 @@ static void open_queue(struct mqtt_session *s)
         spec.credit = s->reading.granted = credit_of(s);
     }
     const char *verb = mqtt_reader_prepare_open(s, spec, &body);
-    mqtt_rules_save(s);
+    mqtt_read_permissions_save(s);
     s->reading.rules = rules_hash(s);
     s->reading.outdated = false;
     send_queue_request(s->reader, verb, &body, on_opened);

@@ -233,7 +233,7 @@ static void write_access(struct mqtt_session *s, struct codec_json_writer *w)
         codec_json_int(w, f->access);
     }
     codec_json_array_end(w);
-    if (s->rules != NULL && mqtt_record_has_room_for_read_rules(s)) {
+    if (s->rules != NULL && mqtt_permissions_fit_in_record(s)) {
         codec_json_put_string(w, "rules", slice_str(s->rules));
     } else if (s->rule_parts.count > 0) {
         codec_json_put_uint(w, "rules_digest", s->rule_parts.digest);

@@ -176,13 +176,13 @@ static bool rewind_session(struct pass *p, struct mqtt_session *s, uint64_t seq)
     s->seq = seq;
     s->waiter.ctx = p;
     p->checks++;
-    (void)mqtt_rules_load(s);
+    (void)mqtt_read_permissions_load(s);
     mqtt_session_request(s, &q, on_queue_info, NULL);
     mqtt_session_then(s, end_rewind);
     return true;
 }
 
-static void check_queue_after_read_rules_loaded(struct mqtt_session *s)
+static void check_queue_with_permissions(struct mqtt_session *s)
 {
     struct pass *p = s->waiter.ctx;
     p->failed |= s->abandoned || !start_queue_check(p, s);
@@ -191,16 +191,16 @@ static void check_queue_after_read_rules_loaded(struct mqtt_session *s)
     advance_restore_pass(p);
 }
 
-/* Returns true if it has taken ownership of `s`, whose rules have to be loaded first. */
+/* Returns true if it has taken ownership of `s`, whose read permissions have to be loaded first. */
 static bool begin_session_queue_check(struct pass *p, struct mqtt_session *s)
 {
-    if (!mqtt_rules_load(s)) {
+    if (!mqtt_read_permissions_load(s)) {
         p->failed |= !start_queue_check(p, s);
         return false;
     }
     s->waiter.ctx = p;
     p->checks++;
-    mqtt_session_then(s, check_queue_after_read_rules_loaded);
+    mqtt_session_then(s, check_queue_with_permissions);
     return true;
 }
 

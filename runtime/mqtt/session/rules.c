@@ -1,6 +1,6 @@
-/* Stores a user's read rules if they are too large for a session record that crosses a leaf link. They are
- * needed to recreate a queue while its client is offline. They become the side messages "rules-0", "rules-1"
- * and so on, and the record gets their number and digest. Parts with another digest are ignored. */
+/* Stores a user's read permissions if they are too large for a session record that crosses a leaf link. They
+ * are needed to recreate a queue while its client is offline. They become the side messages "rules-0",
+ * "rules-1" and so on, and the record gets their number and digest. Parts with another digest are ignored. */
 #include "mqtt/session/session.h"
 
 #include "base/must.h"
@@ -11,7 +11,7 @@
 
 enum { PART_MAX = 16000 }; /* Bytes of a part. The hub's max_payload may be lower than ours. */
 
-/* The rules while their parts are written or read, one after the other. */
+/* The read permissions while their parts are written or read, one after the other. */
 struct transfer {
     struct byte_buf text;
     size_t part_size;
@@ -26,7 +26,7 @@ static size_t max_payload_of(const struct mqtt_session *s)
 }
 
 /* The filters and the will need the rest of max_payload, which only a leaf connection enforces. */
-bool mqtt_record_has_room_for_read_rules(const struct mqtt_session *s)
+bool mqtt_permissions_fit_in_record(const struct mqtt_session *s)
 {
     return !s->account->store_is_remote || strlen(s->rules) <= max_payload_of(s) / 16;
 }
@@ -45,7 +45,7 @@ static const char *name_of(const struct transfer *t, char out[MQTT_NAME])
     return out;
 }
 
-static void free_transfer(struct transfer *t)
+static void free_permissions_transfer(struct transfer *t)
 {
     if (t != NULL)
         buf_free(&t->text);
@@ -54,7 +54,7 @@ static void free_transfer(struct transfer *t)
 
 /* ---- writing ---- */
 
-static void write_part(struct mqtt_session *s, struct transfer *t);
+static void write_next_permissions_part(struct mqtt_session *s, struct transfer *t);
 
 static void give_up(struct mqtt_session *s, struct transfer *t, const struct mqtt_js_response *answer)
 {
@@ -64,7 +64,7 @@ static void give_up(struct mqtt_session *s, struct transfer *t, const struct mqt
                         "Unable to store the subscribe lists of an MQTT session until its next login: %s",
                         mqtt_error_text(&answer->error, why));
     s->rule_parts.is_busy = false;
-    free_transfer(t);
+    free_permissions_transfer(t);
 }
 
 static void on_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
@@ -72,7 +72,7 @@ static void on_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
     if (answer->has_error)
         give_up(s, ctx, answer);
     else
-        write_part(s, ctx);
+        write_next_permissions_part(s, ctx);
 }
 
 /* After the part's deletion, a conflict can only come from an earlier attempt of this write. */
@@ -86,14 +86,14 @@ static void on_written(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
     } else if (answer->outcome == MQTT_CONFLICT || mqtt_response_has(answer, answer->seq > 0)) {
         t->has_deleted = false;
         t->part++;
-        write_part(s, t);
+        write_next_permissions_part(s, t);
     } else {
         give_up(s, t, answer);
     }
 }
 
-/* Writes the next part, unless another connection is taking the session over and will store its own rules. */
-static void write_part(struct mqtt_session *s, struct transfer *t)
+/* Writes the next part, unless another connection is taking the session over and will write its own. */
+static void write_next_permissions_part(struct mqtt_session *s, struct transfer *t)
 {
     const slice rest = slice_from(buf_view(&t->text), (size_t)t->part * t->part_size);
     char name[MQTT_NAME];
@@ -108,14 +108,14 @@ static void write_part(struct mqtt_session *s, struct transfer *t)
         s->changes++;
         mqtt_session_save(s, false);
     }
-    free_transfer(t);
+    free_permissions_transfer(t);
 }
 
-void mqtt_rules_save(struct mqtt_session *s)
+void mqtt_read_permissions_save(struct mqtt_session *s)
 {
     struct mqtt_rule_parts *parts = &s->rule_parts;
     if (s->rules == NULL || s->client == NULL || s->closed || !s->bound || s->abandoned ||
-        s->lifecycle.clean || parts->is_busy || mqtt_record_has_room_for_read_rules(s))
+        s->lifecycle.clean || parts->is_busy || mqtt_permissions_fit_in_record(s))
         return;
     const uint64_t digest = digest_of(slice_str(s->rules));
     if (digest == parts->digest || digest == parts->attempted)
@@ -127,7 +127,7 @@ void mqtt_rules_save(struct mqtt_session *s)
     if (t->text.failed)
         give_up(s, t, &MQTT_NO_MEMORY);
     else
-        write_part(s, t);
+        write_next_permissions_part(s, t);
 }
 
 /* ---- reading ---- */
@@ -151,10 +151,10 @@ static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response
     } else {
         s->rule_parts = (struct mqtt_rule_parts){.count = 0}; /* The next login stores the rules again. */
     }
-    free_transfer(t);
+    free_permissions_transfer(t);
 }
 
-bool mqtt_rules_load(struct mqtt_session *s)
+bool mqtt_read_permissions_load(struct mqtt_session *s)
 {
     char name[MQTT_NAME];
     if (s->client != NULL || s->rules != NULL || s->rule_parts.count == 0)

@@ -144,7 +144,7 @@ static void find_retained(struct mqtt_session *s, struct mqtt_entry *e)
 struct mqtt_message *mqtt_loaded_message(const struct mqtt_entry *e, const struct mqtt_js_message *m)
 {
     if (e->has_copy && !slice_starts(m->subject, SLICE_LIT(QUEUES_TOPICS)))
-        return mqtt_copy_read(m->data);
+        return mqtt_parse_unacked_copy(m->data);
     if (e->retained)
         return mqtt_message_of_retained(e->message->subject, m->hdrs, m->data);
     return mqtt_message_new(slice_from(m->subject, sizeof "$MQTT.msgs." - 1), m->hdrs, m->data,
@@ -170,7 +170,7 @@ void mqtt_entry_load(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_se
     if (e->retained)
         load_by_sequence(s, SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_rmsgs"), e->message->seq, fn, NULL);
     else if (e->has_copy)
-        mqtt_copy_load(s, e, fn);
+        mqtt_load_unacked_copy(s, e, fn);
     else
         mqtt_stored_load(s, e->source.seq, fn, NULL);
 }
@@ -377,7 +377,7 @@ static bool choose_filter(struct mqtt_session *s, struct mqtt_entry *e, struct b
 /* Admits a copy of the entry for each of the other filters. The copies precede the entry, which keeps the
  * message in the session's queue until the client has received them all. Returns false if the entry has to
  * wait, or the connection has failed. */
-static bool admit_copies(struct mqtt_session *s, const struct mqtt_entry *e, slice others)
+static bool queue_for_other_filters(struct mqtt_session *s, const struct mqtt_entry *e, slice others)
 {
     struct mqtt_match other;
     if (others.len / sizeof other >= UINT16_MAX - s->queue.by_id.count && s->queue.by_id.count > 0)
@@ -416,15 +416,15 @@ static bool is_wanted(struct mqtt_session *s, struct mqtt_entry *e, struct byte_
     return !(mqtt_starts_with_wildcard(e->filter->subject) && m->subject.ptr[0] == '$');
 }
 
-static void clear_backlog_before_retained(struct mqtt_feed *f)
+static void stop_delaying_retained_for_feed(struct mqtt_feed *f)
 {
     if (f->owed > 0)
         clear_backlog(f);
 }
 
-/* Returns true if stored messages must be sent before the retained ones. The backlog of a filter that is
- * subscribed again has older values than its retained messages. The session waits only briefly for the rest
- * of the backlog, which may have been dropped. A consumer delivers it only as the client acknowledges. */
+/* Returns true if stored messages must be sent before the retained ones: when a filter is subscribed again,
+ * its undelivered messages are older than its retained ones. The session waits only briefly for those that
+ * have not arrived, as they may have been dropped. A consumer delivers only as the client acknowledges. */
 static bool backlog_goes_first(struct mqtt_session *s)
 {
     struct mqtt_queue *q = &s->queue;
@@ -440,7 +440,7 @@ static bool backlog_goes_first(struct mqtt_session *s)
         return true;
     }
     if (q->owed > 0)
-        mqtt_each_feed(s, clear_backlog_before_retained);
+        mqtt_each_feed(s, stop_delaying_retained_for_feed);
     q->retained_after = 0;
     return false;
 }
@@ -462,7 +462,8 @@ static bool admit(struct mqtt_session *s, struct mqtt_entry *e, bool has_room, s
         return true;
     }
     choose_qos(e);
-    if (!(e->qos > 0 ? has_room : s->queue.publishes.unsent == NULL) || !admit_copies(s, e, buf_view(others)))
+    if (!(e->qos > 0 ? has_room : s->queue.publishes.unsent == NULL) ||
+        !queue_for_other_filters(s, e, buf_view(others)))
         return false;
     if (e->qos > 0)
         return mqtt_entry_admit(s, e);

@@ -355,7 +355,7 @@ void mqtt_session_save(struct mqtt_session *s, bool required)
         s->saving_hash = hash_bytes(q.body, s->account->host->seed);
     }
     mqtt_session_request(s, &q, on_saved, required ? s : NULL);
-    mqtt_rules_save(s);
+    mqtt_read_permissions_save(s);
 }
 
 /* ---- the end ---- */
@@ -482,7 +482,7 @@ uint32_t mqtt_interrupted_release_hash(const struct mqtt_session *s, uint16_t pa
     return find_interrupted_release(s, packet_id, &r) < s->interrupted.len ? r.mark : 0;
 }
 
-/* One connection leaves at most a window of interrupted releases, so older ones are dropped. */
+/* One connection interrupts at most a window of QoS 2 releases, so entries beyond that are dropped. */
 void mqtt_set_interrupted_release(struct mqtt_session *s, uint16_t packet_id, uint32_t mark)
 {
     struct byte_buf *all = &s->interrupted;

@@ -198,7 +198,6 @@ static inline size_t mqtt_filter_parts(const struct mqtt_filter *f)
                                                               : 1;
 }
 
-/* Adds a filter without feeds. */
 struct mqtt_filter *mqtt_filter_add(struct mqtt_session *s, slice key);
 /* Leaves the waiting messages of a filter that is about to be removed to the filters that also match them. */
 void mqtt_filter_bequeath(struct mqtt_session *s, struct mqtt_filter *f);
@@ -285,7 +284,7 @@ struct mqtt_reading {
     /* The messages and bytes that the session had received when the ack floor last rose. */
     struct queue_credit received_at_floor;
     uint64_t pinned_at; /* The ack floor waits until this change, a new QUEUES_PIN filter, is saved. */
-    uint32_t pins;      /* the number of QUEUES_PIN filters in the last `open` request */
+    uint32_t pins;      /* the hash of the user's read permissions at the last `open` */
     uint64_t rules;     /* the hash of the user's read rules at the last `open` */
     bool outdated;      /* the filters have changed since the request was sent */
 };
@@ -311,8 +310,7 @@ enum { MQTT_ACCESS_FORBIDDEN = 1, MQTT_ACCESS_RESTRICTED = 2, MQTT_ACCESS_ALL = 
 /* Sets s->rules and the filters' `access` from the open connection, if there is one. The record keeps them
  * for a queue that is created without the client. Returns whether any filter has a flag. */
 bool mqtt_reader_note_access(struct mqtt_session *s);
-/* Returns true if the user's read rules for this subject restrict it but are too large to give to the queue.
- */
+/* Returns true if the user's read permissions restrict this subject, but are too large for the queue. */
 bool mqtt_reader_lacks_rules(const struct mqtt_session *s, slice subject);
 /* Stops the reader and opens the queue again. */
 void mqtt_reader_reopen(struct mqtt_session *s);
@@ -480,8 +478,7 @@ void mqtt_queue_accept(struct mqtt_session *s, struct mqtt_entry *e, uint64_t de
 void mqtt_queue_retained(struct mqtt_session *s, struct mqtt_filter *f, const char *from);
 /* Queues one retained message, and takes a reference of its own. */
 void mqtt_queue_add_retained(struct mqtt_session *s, struct mqtt_filter *f, struct mqtt_message *m);
-/* Queues the value on this subject that has come from the hub after the filter's SUBACK, unless it has been
- * replaced. */
+/* Queues the retained value that came from the hub after the filter's SUBACK, unless it was replaced. */
 void mqtt_queue_value_from_hub(struct mqtt_session *s, struct mqtt_filter *f, slice subject);
 /* Drops the filter's retained messages that are still waiting. */
 void mqtt_queue_drop_retained(struct mqtt_session *s, struct mqtt_filter *f);
@@ -499,7 +496,7 @@ void mqtt_queue_pubcomp(struct mqtt_session *s, uint16_t id);
 void mqtt_queue_set_backlog(struct mqtt_feed *f, uint64_t backlog);
 /* Like mqtt_queue_set_backlog, after the first delivery of the message with this sequence. */
 void mqtt_queue_advance_backlog(struct mqtt_feed *f, uint64_t seq, uint64_t backlog);
-/* Makes retained messages wait for the present backlog of a filter's own consumer. Ignores other feeds. */
+/* Makes retained messages wait for what a filter's own consumer has yet to deliver. Ignores other feeds. */
 void mqtt_queue_hold_retained_for_backlog(struct mqtt_feed *f);
 /* Call this after f->suspended has changed. It parks or resumes the feed's unacknowledged entries. */
 void mqtt_queue_suspend(struct mqtt_feed *f);
@@ -640,8 +637,8 @@ struct mqtt_session {
     struct mqtt_feed *reader, *pubrel, *shared, *strays;
     char *rules; /* The read rules of the last user if a filter is restricted, or NULL. */
     struct mqtt_rule_parts {
-        uint64_t digest, count; /* of the rules stored in parts beside the record (rules.c); 0: none */
-        uint64_t attempted;     /* the digest of the rules that this connection has last begun to store */
+        uint64_t digest, count; /* of the permissions stored beside the record (rules.c); 0: none */
+        uint64_t attempted;     /* the digest of the permissions that this connection last began to store */
         bool is_busy;
     } rule_parts;
     struct byte_buf interrupted; /* an array of struct mqtt_interrupted, the oldest first */
@@ -744,13 +741,13 @@ void mqtt_side_message_write(struct mqtt_session *s, const char *name, slice bod
 void mqtt_side_message_load(struct mqtt_session *s, const char *name, mqtt_session_reply_fn *fn, void *ctx);
 void mqtt_side_message_delete(struct mqtt_session *s, const char *name, mqtt_session_reply_fn *fn, void *ctx);
 
-/* rules.c: returns whether the record has room for s->rules. */
-bool mqtt_record_has_room_for_read_rules(const struct mqtt_session *s);
-/* Starts to store the rules of a connected session as side messages, if they need that. */
-void mqtt_rules_save(struct mqtt_session *s);
-/* Starts to load the stored rules into a session without a client. Returns whether the session's next step
- * waits for that. That step must check `abandoned`. */
-bool mqtt_rules_load(struct mqtt_session *s);
+/* rules.c: returns whether the record has room for the user's read permissions, s->rules. */
+bool mqtt_permissions_fit_in_record(const struct mqtt_session *s);
+/* Starts to store a connected session's read permissions as side messages, if they exceed the record. */
+void mqtt_read_permissions_save(struct mqtt_session *s);
+/* Starts to load the stored read permissions into a session without a client. Returns whether the session's
+ * next step waits for that. That step must check `abandoned`. */
+bool mqtt_read_permissions_load(struct mqtt_session *s);
 
 /* A release of a QoS 2 message that has failed after the sessions and subscribers got the message. The record
  * keeps it, because $MQTT_msgs may forget the message's ID before the client repeats its PUBREL. */
@@ -760,7 +757,7 @@ struct mqtt_interrupted {
 };
 /* Returns the hash of the message ID of the interrupted release with this packet id, or 0. */
 uint32_t mqtt_interrupted_release_hash(const struct mqtt_session *s, uint16_t packet_id);
-/* Records such a hash, or removes it if `mark` is 0. If allocation fails, only the ID reveals a repeat. */
+/* Records the hash `mark`, or removes it if 0. If allocation fails, only the message ID reveals a repeat. */
 void mqtt_set_interrupted_release(struct mqtt_session *s, uint16_t packet_id, uint32_t mark);
 
 /* convert.c: gives a loaded session the feeds that its filters lack, before its record is saved. */

@@ -214,7 +214,7 @@ static bool asks_for_retained(const struct mqtt_filter *f, const struct item *it
 }
 
 /* After a crash, the first message of the backlog must also get the next packet id again. */
-static void hold_retained_until_backlog_is_sent(struct mqtt_session *s, const struct item *item)
+static void hold_retained_for_queued_msgs(struct mqtt_session *s, const struct item *item)
 {
     if (!item->is_new || (s->uncertain && s->queue.sent_at == 0) || backlog_end(s) < s->batch->backlog_end)
         s->queue.retained_after = backlog_end(s);
@@ -232,7 +232,7 @@ static void send_suback_and_retained(struct mqtt_session *s, const struct packet
         if (f == NULL)
             continue;
         if (s->queued)
-            hold_retained_until_backlog_is_sent(s, item);
+            hold_retained_for_queued_msgs(s, item);
         f->awaits_retained = false;
         if (asks_for_retained(f, item)) {
             mqtt_queue_retained(s, f, NULL);

@@ -29,8 +29,7 @@ struct write {
     mqtt_written_fn *fn;
     void *ctx;
     uint64_t seq; /* The stream sequence, once the write has ended. 0 then means MQTT_CONFLICT. */
-    /* The retry duration after which a full stream makes the writer give up, or 0 until the stream is first
-     * found full. */
+    /* How long the writer retries on a full stream, or 0 until it first finds the stream full. */
     int64_t full_until;
     unsigned flags;
     bool was_refused, is_duplicate;

@@ -49,7 +49,6 @@ static bool admits_replacement(const struct incoming *d, uint64_t size)
     return may_grow_within_overdraft(s, size) || stored_size_is_at_least(s, old.last, size);
 }
 
-/* Returns whether the subject is that of an unacknowledged message's copy (mqtt/session/copies.c). */
 static bool is_copy_of_unacked_message(slice subject)
 {
     size_t last = subject.len;

@@ -8,9 +8,9 @@
  *
  * No publisher waits for a message from a source, an import or another domain, or in an atomic batch. Before
  * it stores the first one, the leader records FACT_UNCOPIED, the sequence from which copies may be missing.
- * It advances that as $MQTT_msgs confirms them, and erases it after the last. A leader that finds the fact
- * sends the copies of the stored messages from there on again. Their IDs make them duplicates if they had
- * arrived. A message that the stream has removed meanwhile gets no further copy. */
+ * It advances that as $MQTT_msgs confirms them, and erases it after the last. A leader that finds
+ * FACT_UNCOPIED sends the copies of the stored messages from there on again. Their IDs make them duplicates
+ * if they had arrived. A message that the stream has removed meanwhile gets no further copy. */
 #include "base/duration.h"
 #include "codec/sink.h"
 #include "jetstream/stream/stream_private.h"
@@ -34,7 +34,6 @@ static bool has_qos(slice hdr)
            slice_starts(hdr, SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:2\r\n"));
 }
 
-/* Returns the number that names the stream in the IDs of its copies. */
 static uint64_t stream_hash_for_copy_ids(const struct stream *s)
 {
     return hash_bytes(s->config.name, (uint64_t)s->options.created);
@@ -158,7 +157,7 @@ static bool needs_copy_in_mqtt_msgs(const struct incoming *d)
 void mqtt_copies_prepare(const struct incoming *d)
 {
     struct stream *s = d->s;
-    if (d->entry->batch.len > 0 || d->entry->more) /* No fact may come between the messages of a batch. */
+    if (d->entry->batch.len > 0 || d->entry->more) /* Recording FACT_UNCOPIED must not split a batch. */
         return;
     if (!needs_copy_in_mqtt_msgs(d) || !load(s) || s->mqtt.copies.from != 0)
         return;
@@ -250,7 +249,7 @@ static void continue_resending(struct stream *s, int64_t now)
     c->send_at = now + (c->awaited > 0 ? STEP_TIMEOUT : 0);
 }
 
-/* Returns the value for FACT_UNCOPIED. The fact is kept while a message in flight relies on it. */
+/* Returns the value for FACT_UNCOPIED, which is not erased while a message in flight relies on it. */
 static uint64_t first_seq_without_copy(const struct stream *s)
 {
     uint64_t first, last;

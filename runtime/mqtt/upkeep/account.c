@@ -290,8 +290,8 @@ static void on_domain_record_lookup_reply(void *ctx, const struct mqtt_reply *r)
     restore_queues(a);
 }
 
-/* Checks whether any session record was stored under a domain. Most servers have never had one, and their
- * logins then skip the search for such a record. */
+/* Most servers have never had a domain, and this check lets their logins skip the search for such a record.
+ */
 static void look_for_records_with_domain(struct mqtt_account *a)
 {
     const struct mqtt_request q = {.kind = "ML",

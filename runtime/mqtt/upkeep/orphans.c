@@ -18,7 +18,7 @@ struct sweep {
     uint64_t seq;        /* The sequence of the current queue entry. */
     uint64_t reads_left; /* Bounds the sweep, because entries may be rewritten faster than they are read. */
     char hash[MQTT_HASH + 1];
-    unsigned former_lookups; /* the requests in flight for that hash's record under earlier domains */
+    unsigned former_lookups; /* The lookups in flight for the session of `hash` under former domains. */
 };
 
 static void on_reply(void *ctx, const struct mqtt_reply *reply)

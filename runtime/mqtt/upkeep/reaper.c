@@ -239,8 +239,6 @@ static void choose_will(struct watch *w, struct mqtt_session *s, int64_t now)
         life->will_due = 0;
 }
 
-/* Returns whether the server that has stored the session's will must publish it. That server is still
- * running, and can check the will's user, which this server cannot. */
 static bool must_leave_will_to_its_server(const struct watch *w, const struct mqtt_session *s)
 {
     if (w->note.connected != 0 || was_written_here(w->reaper, &s->lifecycle) ||

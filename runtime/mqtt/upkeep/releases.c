@@ -30,7 +30,7 @@ struct sweep {
     struct mqtt_js_response current; /* The message of $MQTT_qos2in that is being checked. */
 };
 
-static void end_sweep(struct sweep *s)
+static void end_qos2_release_sweep(struct sweep *s)
 {
     s->account->marking.next_at = s->loop->now + POLL;
     free(s->current.memory);
@@ -43,7 +43,7 @@ static void on_reply(void *ctx, const struct mqtt_reply *reply)
     SCOPED_RESPONSE answer;
     mqtt_parse_response(reply, &answer);
     if (!s->step(s, &answer))
-        end_sweep(s);
+        end_qos2_release_sweep(s);
 }
 
 static bool send_step(struct sweep *s, struct mqtt_request q,
@@ -54,8 +54,8 @@ static bool send_step(struct sweep *s, struct mqtt_request q,
     return q.subject.len > 0 && mqtt_send_request(s->account, s->loop, &q, on_reply, s);
 }
 
-static bool request_message_id_from_leader(struct sweep *s, slice id,
-                                           bool (*step)(struct sweep *, struct mqtt_js_response *))
+static bool ask_leader_if_id_is_stored(struct sweep *s, slice id,
+                                       bool (*step)(struct sweep *, struct mqtt_js_response *))
 {
     char subject[MQTT_NAME];
     const struct mqtt_request q = {
@@ -95,7 +95,7 @@ static bool write_mark(struct sweep *s, bool lacks_copy)
     if (line[0] != '\0' || lacks_copy)
         snprintf(hdr, sizeof hdr, "NATS/1.0\r\n%s%s\r\n", line, lacks_copy ? MQTT_UNCOPIED ":1\r\n" : "");
     const struct mqtt_request q = {.kind = "MS",
-                                   .subject = mqtt_release_mark_subject(staged, &subject),
+                                   .subject = mqtt_pubrel_record_subject(staged, &subject),
                                    .hdr = slice_str(hdr),
                                    .body = mqtt_release_id(s->account, staged, id)};
     return send_step(s, q, load_next_staged_message);
@@ -115,10 +115,10 @@ static bool on_message_id_reply(struct sweep *s, struct mqtt_js_response *answer
         return write_mark(s, false);
     mqtt_release_id(s->account, &s->current.message, id);
     snprintf(mapped, sizeof mapped, "mapped-%s", id);
-    return request_message_id_from_leader(s, slice_str(mapped), on_mapped_copy_id_reply);
+    return ask_leader_if_id_is_stored(s, slice_str(mapped), on_mapped_copy_id_reply);
 }
 
-static bool delete_mark_if_message_is_gone(struct sweep *s, struct mqtt_js_response *answer)
+static bool delete_release_marker_if_unused(struct sweep *s, struct mqtt_js_response *answer)
 {
     char body[MQTT_NAME];
     const struct mqtt_request q = {.kind = "MD",
@@ -128,7 +128,6 @@ static bool delete_mark_if_message_is_gone(struct sweep *s, struct mqtt_js_respo
                                           : load_next_staged_message(s, answer);
 }
 
-/* Removes the digits at the end of the text, and returns them. */
 static slice take_last_number(slice *text)
 {
     size_t at = text->len;
@@ -162,13 +161,13 @@ static bool on_message(struct sweep *s, struct mqtt_js_response *answer)
     slice rest = answer->message.subject;
     const slice number = take_last_number(&rest);
     if (remove_trailing_byte_if_equal(&rest, '.'))
-        return request_message_id_from_leader(s, mqtt_release_id(s->account, &answer->message, text),
-                                              on_message_id_reply);
+        return ask_leader_if_id_is_stored(s, mqtt_release_id(s->account, &answer->message, text),
+                                          on_message_id_reply);
     const bool is_mark = number.len > 0 && number.len <= DIGITS_MAX && number.ptr[0] != '0' &&
                          remove_trailing_byte_if_equal(&rest, '-') && take_last_number(&rest).len > 0 &&
                          remove_trailing_byte_if_equal(&rest, '.');
     snprintf(text, sizeof text, "{\"seq\":%.*s}", LOG_SLICE(slice_first(number, DIGITS_MAX)));
-    return is_mark ? load(s, text, delete_mark_if_message_is_gone) : load_next_staged_message(s, answer);
+    return is_mark ? load(s, text, delete_release_marker_if_unused) : load_next_staged_message(s, answer);
 }
 
 static bool on_staging_stream_info_reply(struct sweep *s, struct mqtt_js_response *answer)
@@ -177,8 +176,8 @@ static bool on_staging_stream_info_reply(struct sweep *s, struct mqtt_js_respons
     return answer->has_state && load_next_staged_message(s, answer);
 }
 
-/* If $MQTT_msgs ends below the last sequence already checked, that stream has been recreated. */
-static bool on_message_ids_reply(struct sweep *s, struct mqtt_js_response *answer)
+/* If $MQTT_msgs ends below the last sequence already checked, it was recreated, so the check starts over. */
+static bool on_message_id_range_reply(struct sweep *s, struct mqtt_js_response *answer)
 {
     const struct mqtt_request q = {.kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO.$MQTT_qos2in")};
     s->ids_end = answer->newest;
@@ -196,6 +195,6 @@ void mqtt_mark_interrupted_qos2_releases(struct mqtt_account *a, struct net_loop
     struct sweep *s = must_malloc(sizeof *s);
     *s = (struct sweep){.account = a, .loop = l};
     a->marking.next_at = INT64_MAX;
-    if (!request_message_id_from_leader(s, SLICE_EMPTY, on_message_ids_reply))
-        end_sweep(s);
+    if (!ask_leader_if_id_is_stored(s, SLICE_EMPTY, on_message_id_range_reply))
+        end_qos2_release_sweep(s);
 }

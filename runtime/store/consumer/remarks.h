@@ -30,7 +30,8 @@ enum remark_kind {
     /* key: a redriven message. a: the sequence of its dead letter, which is kept for now. b: the hash of the
      * dead letter's ID. */
     REMARK_KEPT,
-    REMARK_SPENT, /* key: a dead letter that is to be deleted. a: its message. b: the hash of its ID. */
+    REMARK_SPENT, /* key: a dead letter to delete. a: the original's sequence. b: the hash of the letter's ID.
+                   */
     /* text: the stream (key 1) and the domain (key 2) that hold the dead letters of REMARK_KEPT and
      * REMARK_SPENT, and the secret that signs dead letters (key 3). */
     REMARK_LETTERS,
@@ -51,10 +52,11 @@ enum remark_kind {
     /* key: a pending message. Its last allowed delivery is recorded, but may not have been sent. The remark
      * ends when the message is no longer pending. */
     REMARK_UNSENT,
-    /* key: a pending message, with which the remark ends. It has left the stream while a worker has it. */
+    /* key: a pending message that left the stream while a client was processing it. The remark ends with it.
+     */
     REMARK_GONE,
-    /* key: a delivered message, with which the remark ends. a: its ordering key plus 1. b: the seed of that
-     * key's hash. */
+    /* key: a delivered message; the remark ends with it. a: its ordering key plus 1. b: the seed of the
+     * ordering key's hash. */
     REMARK_KEY,
     REMARK_LOST, /* The earlier state is lost, so the consumer delivers nothing until it is reset. */
     REMARK_KINDS

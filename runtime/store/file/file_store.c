@@ -66,14 +66,14 @@ static enum store_rc read_mark(struct file_store *fs, struct meta_file *m, bool 
     return fault == META_GOOD ? STORE_OK : m->fault_rc != STORE_OK ? m->fault_rc : STORE_CORRUPT;
 }
 
-enum store_rc store_meta_has_tier_mark(struct store *s, bool *is_marked)
+enum store_rc store_meta_has_tier_flag(struct store *s, bool *is_marked)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     SCOPED_META m = {};
     return read_mark(fs_of(s), &m, is_marked);
 }
 
-enum store_rc store_add_tier_mark_to_meta(struct store *s)
+enum store_rc store_set_tier_flag_in_meta(struct store *s)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     struct file_store *fs = fs_of(s);
@@ -257,7 +257,7 @@ static enum store_rc create_files(struct file_store *fs, slice meta)
     if (fs->encrypted &&
         !keyring_make(&fs->keys, fs_name(fs), fs->host.random, fs->host.random_ctx, &fs->meta_key, key))
         return STORE_NO_MEMORY;
-    /* A disk that fills up during the creation may have no room to undo it. A replica retries anyway. */
+    /* Check the space first: a disk that fills up midway may have no room for the undo. Replicas retry. */
     struct storage *storage = storage_of(fs->host.port);
     storage_check_space(storage);
     if (!fs->repair.has_peers && !storage_can_spare(storage, CREATION_BYTES))
@@ -472,14 +472,13 @@ static enum store_rc fs_close(struct store *s, int64_t)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     struct file_store *fs = fs_of(s);
-    /* Unless the server stops, the store's journal entries are settled too: a reopening would not read them.
+    /* Unless the server stops, settle the store's journal entries too, since a reopening would not read them.
      */
     enum store_rc rc = fs->failed != STORE_OK                   ? fs->failed
                        : fs_may_defer_fsyncs_to_server_stop(fs) ? fs_sync_now(s)
                                                                 : fs_settle(fs);
     notes_sync_later(fs);
-    /* This releases the preallocated space. It changes the block's mtime, which must not exceed index.db's.
-     */
+    /* Releasing the preallocated space changes the block's mtime, which must not exceed index.db's. */
     struct block *b = last_block(fs);
     const uint64_t kept = fs_may_defer_fsyncs_to_server_stop(fs) ? RESERVE_KEPT : 0;
     if (rc == STORE_OK && b->file != NULL && b->reserved > b->raw + kept)

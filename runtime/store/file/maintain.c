@@ -249,7 +249,7 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
         return fs->failed;
     uint64_t written = fs->written;
     fs_age_searches(fs, now);
-    doubt_recopy_blocks_with_failed_fsync(fs);
+    fs_copy_blocks_with_failed_fsync(fs);
     fs_probe_disk(fs);
     inherited_maintain(fs);
     enum store_rc rc = fs_renew_suspects(fs);
@@ -279,7 +279,7 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
     return rc != STORE_OK ? rc : recorded;
 }
 
-/* Returns true if fs_maintain may have work without a deadline. It must visit a sealed block to know. */
+/* Returns true if fs_maintain may have such work. Any block besides the last counts as possible work. */
 static bool has_work_without_deadline(struct file_store *fs)
 {
     struct store_status status;

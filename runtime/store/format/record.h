@@ -69,7 +69,6 @@ enum record_fault record_decode(uint8_t *p, size_t left, const struct hash_key *
 /* Returns whether the headers lack their final empty line, although they or the body contain one. No checksum
  * covers the header length, so record_decode takes that for damage, and such a message must not be stored. */
 bool record_headers_end_elsewhere(slice hdr, slice data);
-/* Returns the bytes that must be appended to headers that lack their final empty line. */
 slice record_missing_header_terminator(slice hdr);
 
 /* The lengths of the record at p agree with each other and with what is left. */

@@ -138,8 +138,7 @@ static void run_account_backup(void)
             print_step(++step, all, s, SLICE_LIT("was deleted meanwhile"));
             continue;
         }
-        /* A mirror needs no backup lease, so the leases are taken at the first stream that is not a mirror.
-         */
+        /* A mirror needs no backup lease, so the leases are taken at the first other stream. */
         if (!has_leases && json_get(s->config, "mirror").len == 0) {
             unleased = account_leases_take(all);
             has_leases = true;
@@ -269,7 +268,6 @@ static bool is_restored(const struct account_stream *s)
     return matches && backup_missing_consumer(b, b->name).len == 0;
 }
 
-/* Returns whether the messages before the existing stream's first have expired, or may have by their TTLs. */
 static bool may_missing_messages_have_expired(const struct account_stream *s)
 {
     int64_t age = json_get_int(s->config, "max_age");

@@ -84,20 +84,19 @@ bool account_delete_existing(struct account_streams, const char *directory);
 
 /* Records that `dead` takes dead letters of `origin`. */
 void account_redrives_watch(struct account_stream *origin, struct account_stream *dead);
-/* Call the first before a stream's lease and before its backup, and the second after the backup. The second
- * fails if a job may be missing. */
+/* Call account_redrives_before before a stream's lease and backup, and the next function after the backup.
+ * That one fails if the backup may lack a redriven message. */
 void account_redrives_before(struct account_stream *);
 void account_redrives_after(struct account_streams, const struct account_stream *);
 
 /* ==== account_leases.c */
 
 /* Takes a backup lease on each stream that is not `taken`, if the server supports that. Returns NULL, or a
- * stream that gets no lease although jobs can leave it. */
+ * stream that gets no lease although its messages can move to another stream. */
 const struct account_stream *account_leases_take(struct account_streams);
-/* Warns that the stream has no backup lease. NULL is allowed. */
+/* Does nothing for NULL. */
 void account_leases_warn_of_missing_lease(const struct account_stream *unleased);
-/* Releases the lease of a stream that has just been saved. Fails if it has lapsed, and a job may be missing.
- */
+/* Call this once the stream is saved. Fails if the lease has lapsed and the backup may lack a message. */
 void account_leases_release(struct account_streams, const struct account_stream *);
 
 /* ==== account_order.c */
@@ -106,8 +105,8 @@ void account_leases_release(struct account_streams, const struct account_stream 
  * account_order_backup also needs its `info`. */
 void account_order_backup(struct account_streams);
 void account_order_restore(struct account_streams);
-/* Returns whether the stream is a queue whose messages a mirror or sourcing stream of the backup takes, and
- * that stream exists on the server. */
+/* Returns whether the stream is a queue that a stream of the backup mirrors or sources. The latter must exist
+ * on the server. */
 bool account_queue_has_mirror_or_source(struct account_streams, const struct account_stream *);
 /* Marks the next stream in the order as taken and returns it, or NULL after the last. In a backup it may wait
  * for a mirror. */

@@ -1,4 +1,4 @@
-/* Takes and releases the leases that keep moving jobs in a backup (jetstream/node/backup/lease.h). */
+/* Backup leases keep messages that move between streams in the backup (jetstream/node/backup/lease.h). */
 #include "server/commands/cli/account.h"
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/arguments.h"
@@ -16,13 +16,13 @@ static slice request(const struct account_stream *s, const char *member, slice i
                    json_set(body, "no_consumers", has_consumers ? SLICE_EMPTY : SLICE_LIT("true")));
 }
 
-/* MQTT's sessions are saved before the messages that they refer to, and applications move no jobs there. */
+/* MQTT's streams need no lease: sessions are saved before their messages, and no messages move there. */
 static bool is_mqtt_stream(const struct account_stream *s)
 {
     return slice_starts(slice_str(s->name), SLICE_LIT("$MQTT_"));
 }
 
-static bool may_move_jobs_to_other_stream(slice info)
+static bool may_messages_move_elsewhere(slice info)
 {
     return json_get_int(info, "state.consumer_count") > 0 ||
            !slice_eq_str(json_get_text(info, "config.retention"), "limits");
@@ -48,7 +48,7 @@ const struct account_stream *account_leases_take(struct account_streams all)
             s->lease = id;
             connection_publish_periodically(cli_format("$JS.SNAPSHOT.ACK.lease.%.*s", CLI_S(id)),
                                             RENEW_INTERVAL);
-        } else if (unleased == NULL && may_move_jobs_to_other_stream(s->info)) {
+        } else if (unleased == NULL && may_messages_move_elsewhere(s->info)) {
             unleased = s;
         }
     }
@@ -64,7 +64,6 @@ void account_leases_warn_of_missing_lease(const struct account_stream *unleased)
                  unleased->name);
 }
 
-/* Returns a stream that has been saved, and has since stored a client's message, or NULL. */
 static const struct account_stream *find_stream_written_since_backup(struct account_streams all,
                                                                      const struct account_stream *but)
 {
@@ -82,7 +81,7 @@ void account_leases_release(struct account_streams all, const struct account_str
         return;
     slice info = api_stream_info(s->name);
     const struct account_stream *grown =
-        info.len > 0 && may_move_jobs_to_other_stream(info) ? find_stream_written_since_backup(all, s) : NULL;
+        info.len > 0 && may_messages_move_elsewhere(info) ? find_stream_written_since_backup(all, s) : NULL;
     if (grown != NULL)
         cli_fail(
             CLI_FAILED,

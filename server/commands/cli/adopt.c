@@ -25,7 +25,6 @@ struct adoption {
 
 static char advice[2 * 256];
 
-/* Prints how to continue an interrupted command, unless a failure has printed that advice already. */
 static void print_resume_advice_after_signal(void)
 {
     if (interrupt_was_caused_by_signal())
@@ -138,7 +137,7 @@ int64_t adopt_promoted_mirror_entries(const char *stream)
         struct arena *outer = cli_scope_begin();
         slice *entries, one;
         count = gets_next(&g, BATCH, &entries);
-        if (count == 0 && g.next <= g.last) { /* A single get tells the end from a failure. */
+        if (count == 0 && g.next <= g.last) { /* A single get distinguishes the stream's end from an error. */
             one = get(&a, cli_format("{\"seq\":%lld,\"next_by_subj\":%.*s}", (long long)g.next,
                                      CLI_S(json_of_text(g.filter))));
             entries = &one;

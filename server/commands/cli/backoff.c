@@ -34,14 +34,15 @@ static slice delays_from_backoff_flag(void)
     return waits.count > 0 ? json_list_end(&waits) : SLICE_EMPTY;
 }
 
-slice backoff_setting(slice config)
+slice backoff_setting_from_metadata(slice config)
 {
     return json_get_text(json_get_key(json_get(config, "metadata"), SLICE_LIT(SETTING)), "");
 }
 
 static slice config_without_midge_backoff(slice config)
 {
-    return backoff_setting(config).len > 0 ? json_set(config, "metadata." SETTING, SLICE_EMPTY) : config;
+    return backoff_setting_from_metadata(config).len > 0 ? json_set(config, "metadata." SETTING, SLICE_EMPTY)
+                                                         : config;
 }
 
 static slice config_with_standard_backoff(slice config, const char *why)
@@ -70,7 +71,7 @@ slice backoff_apply_flag_to_config(slice config)
         codec_out_put(&list, slice_str(list.len > 0 ? "," : ""));
         codec_out_put(&list, slice_make(text, codec_duration_text(json_get_int(w.value, ""), text)));
     }
-    /* The ack wait of a consumer with a plain backoff is only a copy of the first wait. */
+    /* With the API's `backoff`, a consumer's ack wait is only a copy of the first delay. */
     if (json_item_count(json_get(config, "backoff")) > 0 && !flag_given("wait"))
         config = json_set(config, "ack_wait", SLICE_EMPTY);
     return json_set(json_set(config, "backoff", SLICE_EMPTY), "metadata." SETTING,
@@ -82,7 +83,7 @@ bool backoff_fall_back_to_standard_field(slice *config, slice reply)
     const char *error = cli_str(json_get_text(reply, "error.description"));
     const bool is_unknown = api_error(reply) == JS_ERR_REQUIRED_API_LEVEL ||
                             (strstr(error, SETTING) != NULL && strstr(error, "is unknown") != NULL);
-    if (!flag_given("backoff") || backoff_setting(*config).len == 0 || !is_unknown)
+    if (!flag_given("backoff") || backoff_setting_from_metadata(*config).len == 0 || !is_unknown)
         return false;
     *config = config_with_standard_backoff(*config, "a Go server or an earlier midge takes part");
     return true;

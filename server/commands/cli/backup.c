@@ -299,8 +299,8 @@ static slice snapshot_request(slice chunks, slice lease)
     return json_set(request, "jsck", flag_on("check") ? SLICE_LIT("true") : SLICE_EMPTY);
 }
 
-/* Requests the snapshot, and also the list of server runs that have written the stream. The next backup
- * recognizes the stream's history by that list. Other servers refuse this part of the request. */
+/* Requests the snapshot, and the list of server runs that have written the stream. The next backup compares
+ * that list to detect a stream that was restored or recreated. Other servers refuse to send the list. */
 static slice begin_snapshot(slice stream, slice request)
 {
     const slice suffix = cli_format("STREAM.SNAPSHOT.%.*s", CLI_S(stream));

@@ -110,8 +110,8 @@ static slice take_run(slice *runs, int64_t *start)
     return id;
 }
 
-/* Returns whether the stream's history has diverged: the later state lacks the server run that wrote the
- * earlier state's last message, or that run ends sooner there. Both states must list their runs. */
+/* The stream has diverged if the later state lacks the server run that wrote the earlier state's last
+ * message, or if that run ends sooner there. Both states must list their runs. */
 static bool has_stream_history_diverged(slice earlier, slice later)
 {
     slice was = json_get_text(earlier, "midge_runs"), is = json_get_text(later, "midge_runs");

@@ -140,7 +140,6 @@ static enum outcome read_more_input(int64_t deadline)
                  : broken(n == 0 ? "the server has closed the connection" : current_socket()->error);
 }
 
-/* Sends what is queued, and reads more bytes like read_more_input. */
 static enum outcome write_and_read(int64_t deadline)
 {
     for (bool repeats = nc.repeated != NULL && nc.logged_in;;) {

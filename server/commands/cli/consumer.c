@@ -180,7 +180,7 @@ static void print_optional_settings(slice c)
             replicas = json_get_int(c, "num_replicas");
     for (struct json_walk w = json_walk_of(json_get(c, "backoff")); json_next(&w);)
         json_list_add(&waits, json_of_text(output_duration(json_get_int(w.value, ""))));
-    slice setting = backoff_setting(c);
+    slice setting = backoff_setting_from_metadata(c);
     for (int64_t ns; setting.len > 0 && duration_read(cli_split(&setting, ','), &ns);)
         json_list_add(&waits, json_of_text(output_duration(ns)));
     output_field("Backoff", json_get_list(json_list_end(&waits), ""));
@@ -335,7 +335,7 @@ static void run_edit(void)
         cli_fail(CLI_USAGE, "%.*s has a backoff, which replaces --wait: change --backoff",
                  CLI_S(consumer_label()));
     slice expected = after, stream = SLICE_EMPTY;
-    bool removes = metadata_first_new_setting(after, before).len > 0;
+    bool removes = metadata_first_changed_setting(after, before).len > 0;
     if (removes && !api_is_go_server())
         stream = optional_stream_info();
     if (stream.len > 0) {
@@ -487,8 +487,7 @@ static void run_resume(void)
     output_line("Consumer %s > %s was resumed", operand(0), operand(1));
 }
 
-/* Returns the sequence of the first message that was stored at --time or later, or of the next one to come.
- */
+/* Returns the sequence of the first message stored at --time or later, or else the stream's next sequence. */
 static int64_t sequence_at_time(void)
 {
     const slice text = slice_str(flag_text("time")), what = cli_format("stream %s", operand(0));

@@ -63,7 +63,8 @@ static const char *existing_path_of(const char *name)
 
 static slice load(const char *name)
 {
-    return settings_context_of(json_read_file(existing_path_of(name), SETTINGS_CONTEXT_MAX, CLI_FAILED));
+    return settings_lowercase_context_keys(
+        json_read_file(existing_path_of(name), SETTINGS_CONTEXT_MAX, CLI_FAILED));
 }
 
 /* Replaces a file in one step. Only its owner may read it. */
@@ -315,7 +316,7 @@ static void run_ls(void)
         slice context = cli_read_file(settings_path(cli_str(cli_format("context/%s" SUFFIX, name))),
                                       SETTINGS_CONTEXT_MAX);
         const bool is_json = json_is_object(context);
-        context = settings_context_of(context);
+        context = settings_lowercase_context_keys(context);
         slice about = is_json ? json_get_text(context, "description") : SLICE_LIT("(not JSON)");
         output_table_add(&t, (slice[]){slice_str(name), slice_str(is_selected(name) ? "yes" : ""),
                                        servers_of(context), about});

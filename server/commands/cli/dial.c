@@ -84,7 +84,7 @@ static void sign(struct codec_connect *c, slice nonce, slice text, const char *s
     read_seed(text, source, &seed);
     if (nkey_why_unsupported(seed.alg) != NULL)
         cli_fail(CLI_FAILED, "cannot sign with the seed in %s: %s", source, nkey_why_unsupported(seed.alg));
-    const slice signature = nkey_sign_for(&seed, NKEY_FOR_CLIENT, nonce, room);
+    const slice signature = nkey_sign_for_purpose(&seed, NKEY_FOR_CLIENT, nonce, room);
     const slice public = nkey_public_text(&seed, cli_alloc(NKEY_TEXT_MAX));
     if (signature.len == 0 || public.len == 0)
         cli_fail(CLI_FAILED, "cannot sign with the seed in %s", source);

@@ -8,7 +8,6 @@
 
 const char *path_in(const char *directory, const char *name);
 bool path_exists(const char *path);
-/* Fails with "cannot ACTION PATH" and errno. */
 [[noreturn]] void path_fail_with_errno(const char *action, const char *path);
 static inline void path_check(bool ok, const char *action, const char *path)
 {

@@ -81,8 +81,7 @@ static slice request_problems(void)
     if (!connection_is_logged_in())
         return SLICE_EMPTY;
     connection_expect_denial(true);
-    /* A slow scan for problems gets half of the timeout. The reply then lists the previous scan's problems.
-     */
+    /* The scan for problems gets half of the timeout. After that, the reply lists the previous scan's. */
     const slice subject = SLICE_LIT(USER_INFO);
     if (connection_request(subject, SLICE_EMPTY, SLICE_LIT(USER_INFO_SCAN), &m,
                            deadline - (deadline - cli_now()) / 2) &&

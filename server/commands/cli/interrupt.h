@@ -8,7 +8,6 @@
 void interrupt_undo_with(void (*undo)(void));
 /* If a signal has arrived, runs the undo function and ends the process with that signal. */
 void interrupt_check(void);
-/* Returns whether a signal is the reason why the undo function runs. */
 bool interrupt_was_caused_by_signal(void);
 /* Runs the undo function, if one is set. cli_fail calls this. */
 void interrupt_undo(void);

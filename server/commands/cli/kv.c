@@ -145,7 +145,7 @@ static slice try_put(slice headers, slice value)
         strcmp(settings_get()->api_prefix, "$JS.API") == 0 ? subject : api_subject(subject), headers, value);
 }
 
-/* Deletes the key by storing a marker, which needs room like a value. */
+/* Deletes the key by storing a delete marker, which a full bucket refuses like a value. */
 static void put_marker(slice headers)
 {
     const slice reply = try_put(headers, SLICE_EMPTY), why = json_get_text(reply, "error.description");
@@ -334,8 +334,7 @@ static slice entry_of(int64_t revision)
     return entry;
 }
 
-/* Returns the verified publisher in the headers, between the texts `before` and `after`, or an empty text. */
-static slice publisher_text(slice headers, const char *before, const char *after)
+static slice format_verified_publisher(slice headers, const char *before, const char *after)
 {
     slice name;
     return codec_headers_get(headers, SLICE_LIT(STAMP_HEADER), &name)
@@ -354,7 +353,7 @@ static void run_get(void)
     } else {
         output_line("%s > %s, revision %lld%.*s", bucket_operand(), operand(1),
                     (long long)json_get_int(entry, "seq"),
-                    CLI_S(publisher_text(json_get_bytes(entry, "hdrs"), ", published by ", "")));
+                    CLI_S(format_verified_publisher(json_get_bytes(entry, "hdrs"), ", published by ", "")));
         output_message(SLICE_EMPTY, value);
     }
 }
@@ -484,7 +483,7 @@ static bool print_revision_entry(void *ctx, const struct nats_message *m, const 
     slice time = time_text(place->timestamp, buffer), operation = operation_of(m->headers);
     bool first = (*(int64_t *)ctx)++ == 0;
     if (flag_on("json")) {
-        const slice name = publisher_text(m->headers, "", "");
+        const slice name = format_verified_publisher(m->headers, "", "");
         const slice member =
             name.len > 0 ? cli_format(",\"publisher\":%.*s", CLI_S(json_of_text(name))) : name;
         output_raw(cli_format(
@@ -500,7 +499,7 @@ static bool print_revision_entry(void *ctx, const struct nats_message *m, const 
                               CLI_S(operation), CLI_S(output_time(time))),
                    false);
     output_escaped(stdout, m->payload, false);
-    output_escaped(stdout, publisher_text(m->headers, "  [published by ", "]"), false);
+    output_escaped(stdout, format_verified_publisher(m->headers, "  [published by ", "]"), false);
     putchar('\n');
     return true;
 }

@@ -22,7 +22,7 @@ static slice config_with_metadata_key(slice config, slice key, slice value)
     return json_set(config, "metadata", json_set_key(json_get(config, "metadata"), key, value));
 }
 
-slice metadata_first_new_setting(slice before, slice after)
+slice metadata_first_changed_setting(slice before, slice after)
 {
     const struct json_index had = json_index_of(json_get(before, "metadata"));
     for (struct json_walk w = json_walk_of(json_get(after, "metadata")); json_next(&w);) {

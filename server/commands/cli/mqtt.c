@@ -172,7 +172,7 @@ struct queued {
     bool at_most; /* The count may include expired messages. */
 };
 
-static void add_consumer_backlog_to_count(slice *address, slice consumer, struct queued *q)
+static void count_consumer_unacked_messages(slice *address, slice consumer, struct queued *q)
 {
     slice info = api_try(cli_format("CONSUMER.INFO.$MQTT_msgs.%.*s", CLI_S(consumer)), SLICE_EMPTY);
     if (api_error(info) == API_CONSUMER_NOT_FOUND)
@@ -185,13 +185,13 @@ static void add_consumer_backlog_to_count(slice *address, slice consumer, struct
     q->count = api_sum(q->count, api_sum(pending, json_get_int(info, "num_ack_pending")));
 }
 
-/* Adds the messages in the session's consumers and in those of its groups. */
-static void add_session_backlog_to_count(slice *address, const struct stored *session, struct queued *q)
+/* Counts the messages in the session's consumers and in those of its shared subscriptions. */
+static void count_session_unacked_messages(slice *address, const struct stored *session, struct queued *q)
 {
     for (struct json_walk w = json_walk_of(json_get(session->json, "cons")); json_next(&w);)
-        add_consumer_backlog_to_count(address, json_get_text(w.value, "durable_name"), q);
+        count_consumer_unacked_messages(address, json_get_text(w.value, "durable_name"), q);
     for (struct stored membership = {0}; next_membership(session, &membership);)
-        add_consumer_backlog_to_count(address, consumer_of(&membership), q);
+        count_consumer_unacked_messages(address, consumer_of(&membership), q);
 }
 
 /* Finds the session record of the client ID with this hash. The record's subject may contain a JetStream
@@ -257,7 +257,7 @@ static void list_session(slice *address, const struct stored *session, const cha
         return;
     slice queue = request_from_queue(address, record, "queue", "info");
     struct queued waits = {json_get_int(queue, "num_pending"), json_get(queue, "at_most").len > 0};
-    add_session_backlog_to_count(address, session, &waits);
+    count_session_unacked_messages(address, session, &waits);
     const int64_t queued = waits.count, dropped = json_get_int(queue, "dropped");
     output_table_add(
         t, (slice[]){id, cli_format("%s%.*s", waits.at_most ? "up to " : "", CLI_S(output_count(queued))),

@@ -1,4 +1,3 @@
-/* midge consumer pending, skip and dead-letter. */
 #include "server/commands/cli/pending.h"
 
 #include "jetstream/consumer/unfinished.h"
@@ -30,9 +29,9 @@ const struct flag dead_letter_flags[] = {
 
 /* ---- the workers' connections ---- */
 
-/* Returns the CONNZ entry of a worker, or an empty slice. The results are kept until the process exits. After
- * a denial or a timeout no server is asked again. */
-static slice connz_entry_of_worker(slice worker)
+/* Returns the CONNZ entry of the client that has pulled a message, or an empty slice. The results are cached
+ * until the process exits. After a denial or a timeout no server is asked again. */
+static slice connz_entry_of_pulling_client(slice worker)
 {
     static struct {
         char worker[384], connection[1024];
@@ -72,11 +71,11 @@ static slice connz_entry_of_worker(slice worker)
     return slice_str(known[count++].connection);
 }
 
-/* Returns the entry with what the user may know about its worker's connection. */
-static slice add_worker_connection_details(slice entry)
+/* Returns the pending entry with the CONNZ details of the client that has pulled the message. */
+static slice add_pulling_client_details(slice entry)
 {
     const slice worker = json_get(entry, "worker"),
-                connection = worker.len > 0 ? connz_entry_of_worker(worker) : SLICE_EMPTY;
+                connection = worker.len > 0 ? connz_entry_of_pulling_client(worker) : SLICE_EMPTY;
     return connection.len > 0 ? json_set(entry, "worker", json_merge(worker, connection)) : entry;
 }
 
@@ -85,7 +84,7 @@ static slice prefixed_text_or_empty(const char *before, slice text)
     return text.len > 0 ? cli_format("%s%.*s", before, CLI_S(text)) : SLICE_EMPTY;
 }
 
-static slice describe_worker(slice entry)
+static slice describe_pulling_client(slice entry)
 {
     const slice w = json_get(entry, "worker"), name = json_get_text(w, "name");
     if (w.len == 0)
@@ -97,7 +96,7 @@ static slice describe_worker(slice entry)
                       CLI_S(prefixed_text_or_empty(", closed: ", json_get_text(w, "reason"))));
 }
 
-static slice describe_state(slice entry)
+static slice describe_pending_message_state(slice entry)
 {
     return cli_format("%.*s%.*s", CLI_S(json_get_text(entry, "state")),
                       CLI_S(prefixed_text_or_empty(" by ", json_get_text(entry, "deny_entry"))));
@@ -120,7 +119,7 @@ static unsigned request_page(slice stream, slice consumer, slice body, int64_t d
                : m.status;
 }
 
-/* Returns a page of the consumer's pending messages, and repeats the request during an election. */
+/* Repeats the request during an election. */
 static slice request_pending_page_or_fail(slice body)
 {
     const slice what = consumer_label();
@@ -148,7 +147,7 @@ static slice request_pending_page_or_fail(slice body)
 }
 
 /* Returns the time between two of the server's timestamps to the second, or "-" if one is missing. */
-static slice time_between(int64_t from, int64_t to)
+static slice format_time_between(int64_t from, int64_t to)
 {
     const int64_t ns = to > from ? to - from : 0;
     return from == 0 || to == 0 ? SLICE_LIT("-")
@@ -159,10 +158,11 @@ static slice time_between(int64_t from, int64_t to)
 static void add_row(struct output_table *t, slice entry, int64_t now)
 {
     output_table_add(t, (slice[]){json_get(entry, "stream_seq"), json_get_text(entry, "subject"),
-                                  time_between(json_get_time(entry, "stored"), now),
-                                  json_get(entry, "deliveries"), describe_state(entry),
-                                  time_between(json_get_time(entry, "since"), now),
-                                  time_between(now, json_get_time(entry, "until")), describe_worker(entry)});
+                                  format_time_between(json_get_time(entry, "stored"), now),
+                                  json_get(entry, "deliveries"), describe_pending_message_state(entry),
+                                  format_time_between(json_get_time(entry, "since"), now),
+                                  format_time_between(now, json_get_time(entry, "until")),
+                                  describe_pulling_client(entry)});
 }
 
 slice pending_describe_oldest(slice stream, slice consumer)
@@ -182,15 +182,16 @@ slice pending_describe_oldest(slice stream, slice consumer)
             return SLICE_EMPTY;
         connection_sleep(RETRY_PAUSE);
     }
-    const slice entry = add_worker_connection_details(w.value);
+    const slice entry = add_pulling_client_details(w.value);
     const int64_t now = json_get_time(page, "ts"), since = json_get_time(entry, "since");
     return cli_format(
         "message %lld is %.*s old and %.*s%.*s; deliveries: %lld%.*s",
         (long long)json_get_int(entry, "stream_seq"),
-        CLI_S(time_between(json_get_time(entry, "stored"), now)), CLI_S(describe_state(entry)),
-        CLI_S(prefixed_text_or_empty(" for ", since != 0 ? time_between(since, now) : SLICE_EMPTY)),
+        CLI_S(format_time_between(json_get_time(entry, "stored"), now)),
+        CLI_S(describe_pending_message_state(entry)),
+        CLI_S(prefixed_text_or_empty(" for ", since != 0 ? format_time_between(since, now) : SLICE_EMPTY)),
         (long long)json_get_int(entry, "deliveries"),
-        CLI_S(prefixed_text_or_empty("; worker: ", describe_worker(entry))));
+        CLI_S(prefixed_text_or_empty("; worker: ", describe_pulling_client(entry))));
 }
 
 static void add_sentence(struct json_list *list, slice text)
@@ -234,7 +235,7 @@ slice pending_describe_blockers(slice info)
     return json_list_end(&all);
 }
 
-/* Listing messages needs only the right to pull. A user who may not get the info sees no summary. */
+/* Listing messages needs only the permission to pull, so a user who may not get the info sees no summary. */
 static void print_summary(void)
 {
     const slice info =
@@ -263,9 +264,9 @@ void run_pending(void)
                                    (long long)(left < PAGE_MAX ? left : PAGE_MAX))));
         for (struct json_walk w = json_walk_of(json_get(page, "messages")); json_next(&w); left--) {
             if (flag_on("json"))
-                message_print_json(json_format(add_worker_connection_details(w.value), 0));
+                message_print_json(json_format(add_pulling_client_details(w.value), 0));
             else
-                add_row(&t, add_worker_connection_details(w.value), json_get_time(page, "ts"));
+                add_row(&t, add_pulling_client_details(w.value), json_get_time(page, "ts"));
         }
         if (json_get_int(page, "next_seq") != next)
             deadline = connection_deadline();
@@ -295,7 +296,7 @@ static void end_message(slice payload, const char *action)
     const slice in_domain = json_get_text(page, "domain_ack_prefix");
     const bool is_in_domain = slice_starts(slice_str(settings_get()->api_prefix), SLICE_LIT("$JS.")) &&
                               strcmp(settings_get()->api_prefix, "$JS.API") != 0;
-    /* On the ack subject without a domain, a consumer of the same name elsewhere would get the ack too. */
+    /* Prefer the ack subject with the domain, or a consumer of that name elsewhere would get the ack too. */
     const slice prefix = is_in_domain && in_domain.len > 0 ? in_domain : json_get_text(page, "ack_prefix");
     struct nats_message m;
     question_confirm("%s message %lld of %.*s", action, seq, CLI_S(consumer_label()));

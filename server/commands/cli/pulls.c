@@ -14,7 +14,6 @@ enum { STATUS_NO_MESSAGES = 404, STATUS_TIMEOUT = 408, STATUS_WRONG_PIN = 423 };
 
 #define SIGNAL_POLL (NS_PER_SECOND / 10)
 
-/* The state that must be cleaned up when the process ends. */
 static struct {
     bool may_be_pinned;
     unsigned sid;
@@ -119,7 +118,7 @@ void puller_close(void)
 {
     if (open_puller.pin[0] == '\0')
         return;
-    connection_unsubscribe(open_puller.sid); /* A pull that still waits would be pinned again. */
+    connection_unsubscribe(open_puller.sid); /* Otherwise a waiting pull would get the pin again. */
     const slice info = request_consumer_api_if_permitted("INFO", SLICE_EMPTY);
     for (struct json_walk w = json_walk_of(json_get(info, "priority_groups")); json_next(&w);) {
         if (!slice_eq_str(json_get_text(w.value, "pinned_client_id"), open_puller.pin))

@@ -10,12 +10,11 @@
 #define FLAG_GROUP {"group", FLAG_TEXT, "NAME", "group", "pull in this priority group (the consumer's first)"}
 
 struct puller {
-    slice config; /* the consumer's configuration, as JSON */
+    slice config;
     slice request, inbox;
-    int64_t wait; /* the ns for which one pull waits */
+    int64_t wait; /* How long one pull waits, in ns. */
 };
 
-/* Returns "consumer STREAM > CONSUMER", for errors. */
 slice consumer_label(void);
 /* Sends a request about the consumer of the first two operands, and fails on an error. */
 slice consumer_api_request(const char *verb, slice body);
@@ -23,8 +22,7 @@ slice consumer_api_request(const char *verb, slice body);
 struct puller puller_open(void);
 /* Pulls one message, and repeats the pull during an election. Returns false if none came within `wait`. */
 bool puller_next(struct puller *, struct nats_message *);
-/* Gives up the pin of a priority group if the puller still has it, so that a worker need not wait for its
- * timeout. */
+/* Gives up the puller's pin of a priority group, so that other clients need not wait for its timeout. */
 void puller_close(void);
 /* Works like interrupt_undo_with, but the puller's own cleanup still runs too. */
 void puller_set_undo_hook(void (*undo)(void));

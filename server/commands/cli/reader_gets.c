@@ -25,7 +25,6 @@ static slice optional_stream_request(const struct reader_options *o, const char 
     return api_optional(api_subject(cli_format("%s.%s", verb, o->stream)), body);
 }
 
-/* Returns whether other consumers wait for every message of an interest stream. */
 static bool consumers_cover_all_messages(const struct reader_options *o, slice info)
 {
     const int64_t messages = json_get_int(info, "state.messages");
@@ -114,9 +113,9 @@ static bool check_stream(struct position *p)
     return p->lasts_to < p->next + (p->next == 0) && consumer_is_harmless(p->o, info);
 }
 
-/* Returns whether the user lacks the permission for message gets, and so must read through a consumer. Fails
- * unless that is known to remove nothing. Workers can finish messages between the counts of the stream and of
- * its consumers, so those are compared several times. */
+/* Returns whether the user lacks the permission for message gets. Fails unless reading through a consumer is
+ * known to remove nothing. Clients can ack messages between the counts of the stream and of its consumers, so
+ * those are compared several times. */
 static bool must_use_consumer(const struct reader_options *o, slice info)
 {
     if (optional_stream_request(o, "STREAM.MSG.GET", SLICE_LIT("{\"seq\":1}")).len > 0)

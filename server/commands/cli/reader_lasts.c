@@ -46,7 +46,6 @@ static bool take_message_unless_past_end(void *ctx, const struct nats_message *m
     return false;
 }
 
-/* Returns the reply, or an empty slice if the user lacks the permission. */
 static slice request_if_allowed(const struct reader_options *o, const char *verb, slice body)
 {
     connection_expect_denial(true);
@@ -55,7 +54,6 @@ static slice request_if_allowed(const struct reader_options *o, const char *verb
     return api_error(reply) == API_NO_MESSAGE ? reply : api_check(reply, o->what);
 }
 
-/* Returns an array of the subjects that match the filter. */
 static slice list_subjects(const struct reader_options *o)
 {
     const slice request = json_set(SLICE_LIT("{}"), "subjects_filter", json_of_text(o->filter));
@@ -71,8 +69,7 @@ static slice list_subjects(const struct reader_options *o)
     return json_list_end(&all);
 }
 
-/* Passes on the last message of each subject that was not seen. Returns false if the user may not get
- * messages. */
+/* Returns false if the user may not get messages. */
 static bool get_last_messages_of_unseen_subjects(struct lasts *l, slice subjects)
 {
     bool goes_on = true, may_get = true;

@@ -1,4 +1,3 @@
-/* reader_private.h: the ways in which reader.h reads a stream. */
 #ifndef SERVER_CLI_READER_PRIVATE_H
 #define SERVER_CLI_READER_PRIVATE_H
 
@@ -9,9 +8,7 @@
  * updates. */
 bool reader_run_by_gets(struct reader_options *);
 
-/* Reads by gets or through a consumer. It does what reader_run does, except for the work of
- * reader_read_last_per_subject.
- */
+/* Works like reader_run, but without the special handling of reader_read_last_per_subject. */
 void reader_run_in_order(const struct reader_options *);
 /* Reads the last message of each subject, for a reader that does not follow. */
 void reader_read_last_per_subject(const struct reader_options *);

@@ -17,7 +17,6 @@ slice secret_read(const char *source, const char *what);
 /* Returns the source for an error message. That is a description if the source is itself a secret, as when
  * the contents of a file were given in place of its path. */
 const char *secret_shown(const char *source, const char *what);
-/* Fails if the text, which is about to be sent, has an nkey seed anywhere. */
 void secret_refuse_seed(slice text, const char *what);
 /* Fails unless the source can be a path. */
 void secret_need_path(const char *source, const char *what);

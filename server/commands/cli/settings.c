@@ -51,7 +51,7 @@ const char *settings_context_name(void)
     return name != NULL ? name : settings_name_in("context.txt");
 }
 
-slice settings_context_of(slice json)
+slice settings_lowercase_context_keys(slice json)
 {
     struct json_list all = json_list_new();
     for (struct json_walk w = json_walk_of(json); json_next(&w);) {
@@ -73,7 +73,7 @@ static slice read_context(void)
         strchr(name, '/') != NULL ? name : settings_path(cli_str(cli_format("context/%s.json", name)));
     if (access(path, F_OK) != 0)
         cli_fail(CLI_USAGE, "there is no context \"%s\": %s is missing", name, path);
-    slice json = settings_context_of(json_read_file(path, SETTINGS_CONTEXT_MAX, CLI_USAGE));
+    slice json = settings_lowercase_context_keys(json_read_file(path, SETTINGS_CONTEXT_MAX, CLI_USAGE));
     for (slice rest = SLICE_LIT("socks_proxy nsc"); rest.len > 0;) {
         const char *key = cli_str(cli_split(&rest, ' '));
         if (json_get_text(json, key).len > 0)
@@ -210,8 +210,8 @@ static const char *without_replaced_logins(const struct settings *s, slice conte
     return s->urls;
 }
 
-/* Returns whether the variable of this key replaces the server or the user that the context names. Any other
- * variable only completes its login, as a password does, or a token beside credentials. */
+/* A variable that only completes the login, such as a password or a token beside credentials, is no override.
+ */
 static bool variable_overrides_server_or_user(slice context, const char *key)
 {
     if (names_have("url cert", slice_str(key)))

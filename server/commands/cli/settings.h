@@ -19,9 +19,9 @@ struct settings {
     /* The prefix was given directly instead of as a domain, so it may lead to another account. */
     bool api_imported;
     bool tls_first;
-    /* A variable replaces or supplies the server or the login of the context that --context names. */
+    /* An environment variable replaces or supplies the server or the login of the --context. */
     bool overrides_context;
-    /* A variable names another server or user than the context of --context does. */
+    /* An environment variable names another server or user than the --context does. */
     bool leaves_context;
     int64_t timeout; /* ns */
 };
@@ -42,7 +42,7 @@ const char *settings_path(const char *name);
 /* Returns the context name that is stored in this file of the configuration directory, or NULL. */
 const char *settings_name_in(const char *file);
 /* Returns a context's JSON with its keys in lower case, because the `nats` tool reads them in any case. */
-slice settings_context_of(slice json);
+slice settings_lowercase_context_keys(slice json);
 /* Returns the name of the context in use, or NULL. */
 const char *settings_context_name(void);
 

@@ -294,7 +294,7 @@ static void warn_of_inherited_denials(const char *name, slice config)
 static void run_copy(void)
 {
     const char *from = operand_name(0, "stream"), *name = operand_name(1, "stream");
-    slice original = stream_config_before_seal(json_get(info_of(from), "config"));
+    slice original = stream_config_before_sealing(json_get(info_of(from), "config"));
     slice config = with_flags(config_file_read_stream_config(inherited_config(original)));
     bool copies = json_item_count(json_get(config, "sources")) > 0 || json_get(config, "mirror").len > 0;
     if (json_item_count(json_get(config, "subjects")) > 0 &&
@@ -472,7 +472,7 @@ static void run_rmm(void)
     enum { API_SEQUENCE_NOT_FOUND = 10043 };
     const char *name = operand_name(0, "stream");
     long long seq = operand_number(1, "SEQUENCE");
-    const struct held_job job = held_job_of_dead_letter(name, seq);
+    const struct held_job job = held_message_of_dead_letter(name, seq);
     question_confirm("delete message %lld of stream %s%s", seq, name,
                      job.seq > 0 ? ", and release the job of this dead letter if it is held" : "");
     slice reply = api_try(cli_format("STREAM.MSG.DELETE.%s", name), cli_format("{\"seq\":%lld}", seq));
@@ -483,7 +483,7 @@ static void run_rmm(void)
     api_check(reply, stream_label(name));
     output_line("Message %lld of stream %s was deleted", seq, name);
     if (job.seq > 0)
-        held_job_release(job);
+        held_message_release(job);
 }
 
 static void run_edit(void)

@@ -30,7 +30,7 @@ void stream_confirm_creation(const char *verb, slice title, slice config, slice 
 
 slice stream_ignored_setting(slice before, slice after)
 {
-    slice key = metadata_first_new_setting(before, after);
+    slice key = metadata_first_changed_setting(before, after);
     return key.len > 0 && api_is_go_server() ? cli_format("the setting %.*s needs a midge server", CLI_S(key))
                                              : SLICE_EMPTY;
 }
@@ -47,8 +47,8 @@ slice stream_config_for_creation(slice config)
     return json_get(config, "mirror").len > 0 ? config : json_set(config, "mirror_direct", SLICE_EMPTY);
 }
 
-/* Sealing sets discard new, which an unsealed stream with counters or schedules cannot have. */
-slice stream_config_before_seal(slice config)
+/* Undoes the discard new that sealing sets, which an unsealed stream with counters or schedules refuses. */
+slice stream_config_before_sealing(slice config)
 {
     if (json_get_bool(config, "sealed") &&
         (json_get_bool(config, "allow_msg_counter") || json_get_bool(config, "allow_msg_schedules")))

@@ -14,11 +14,10 @@ void stream_confirm_creation(const char *verb, slice title, slice config, slice 
 /* Returns why the server would store and ignore a `midge.` setting that is new in `after`, or an empty slice.
  */
 slice stream_ignored_setting(slice before, slice after);
-/* Returns the configuration without the mirror_direct that a promoted mirror keeps, and a new stream cannot
- * have. */
+/* Removes mirror_direct, which a promoted mirror keeps, but a new stream cannot have. */
 slice stream_config_for_creation(slice config);
-/* Returns the configuration that a sealed stream can have had before its seal. */
-slice stream_config_before_seal(slice config);
+/* Returns a configuration that a sealed stream may have had before it was sealed. */
+slice stream_config_before_sealing(slice config);
 /* Creates the stream, and returns its info. */
 slice stream_create(slice title, slice config);
 /* Shows the changes from the configuration in `info` to `after`, and makes them. Returns the new info, or an

@@ -1,4 +1,3 @@
-/* `midge tier ls`. */
 #include "server/commands/cli/tier_private.h"
 
 #include "base/time_text.h"

@@ -48,8 +48,8 @@ slice tier_config_without_command_metadata(slice config);
 void tier_end_recovery(const char *name, slice former);
 /* Gives the stream a tier command: sets the metadata key at `path`, waits until `is_done` returns true for
  * `number`, and removes the key. Fails if the tier keeps reporting a problem, or after `timeout`. */
-void tier_send_command(const char *name, const char *path, int64_t number,
-                       bool (*is_done)(const char *name, int64_t), int64_t timeout);
+void tier_send_command_via_metadata(const char *name, const char *path, int64_t number,
+                                    bool (*is_done)(const char *name, int64_t), int64_t timeout);
 void tier_run_take_over(void);
 void tier_run_reclaim(void);
 bool tier_is_skipped_message_gone(const char *name, int64_t seq);

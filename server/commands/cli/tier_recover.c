@@ -1,4 +1,3 @@
-/* `midge tier recover`. */
 #include "server/commands/cli/tier_private.h"
 
 #include "server/commands/cli/api.h"
@@ -248,7 +247,7 @@ static void require_same_user(const struct tier_listing *l, struct choice c)
                  (unsigned)st.st_uid);
 }
 
-/* Returns whether the error says that no stream of that name runs or waits for its servers. */
+/* Returns whether the error says that the stream is neither running nor waiting for its servers. */
 static bool is_stream_missing_or_damaged(slice info)
 {
     return api_error(info) == API_STREAM_NOT_FOUND ||
@@ -378,8 +377,8 @@ void tier_run_recover(void)
     const struct manifest *m = &c.checkpoint->c.manifest;
     for (size_t i = 0; i < m->count; i++) {
         if (tier_segment_is_missing(c.stream, m->segments[i]))
-            tier_send_command(name, SKIP_PATH, (int64_t)m->segments[i]->oldest, tier_is_skipped_message_gone,
-                              WAIT);
+            tier_send_command_via_metadata(name, SKIP_PATH, (int64_t)m->segments[i]->oldest,
+                                           tier_is_skipped_message_gone, WAIT);
     }
     size_t consumer_count = consumers_create(name, consumers, (int64_t)m->uploaded);
     slice info = tier_stream_info(name);

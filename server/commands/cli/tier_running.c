@@ -56,8 +56,8 @@ void tier_end_recovery(const char *name, slice former)
                           json_get(former, "sealed")));
 }
 
-void tier_send_command(const char *name, const char *path, int64_t number,
-                       bool (*is_done)(const char *name, int64_t), int64_t timeout)
+void tier_send_command_via_metadata(const char *name, const char *path, int64_t number,
+                                    bool (*is_done)(const char *name, int64_t), int64_t timeout)
 {
     bool done;
     slice value = cli_format("\"%lld\"", (long long)number), problem = SLICE_EMPTY;
@@ -101,7 +101,8 @@ void tier_run_take_over(void)
     slice config = json_get(tier_stream_info(name), "config");
     if (metadata_of(config, TIER_RECOVER_KEY).len > 0) /* `recover` was interrupted. */
         tier_end_recovery(name, config);
-    tier_send_command(name, TAKE_OVER_PATH, json_get_int(tier, "recoveries") + 1, has_taken_over, WAIT);
+    tier_send_command_via_metadata(name, TAKE_OVER_PATH, json_get_int(tier, "recoveries") + 1, has_taken_over,
+                                   WAIT);
     await_checkpoint(name);
     output_line("Stream %s owns its objects in the tier. `midge tier prune` deletes those of other histories",
                 name);
@@ -122,8 +123,8 @@ void tier_run_reclaim(void)
     question_confirm("delete the removed data of stream %s for good%s", name,
                      is_behind ? ", although newer messages that may replace it are not uploaded" : "");
     await_checkpoint(name);
-    tier_send_command(name, RECLAIM_PATH, json_get_int(tier_of(name), "version") + 1, has_reclaimed,
-                      60 * WAIT);
+    tier_send_command_via_metadata(name, RECLAIM_PATH, json_get_int(tier_of(name), "version") + 1,
+                                   has_reclaimed, 60 * WAIT);
     output_line("Stream %s has no objects that wait for their deletion", name);
 }
 
@@ -142,6 +143,7 @@ void tier_run_skip(void)
     bool uploads =
         slice_starts(json_get_text(running_tier(name), "problem"), SLICE_LIT("waits for the lost object"));
     question_confirm("give up the lost messages of the segment with sequence %lld", (long long)seq);
-    tier_send_command(name, SKIP_PATH, seq, tier_is_skipped_message_gone, uploads ? WAIT : WAIT_FAILING);
+    tier_send_command_via_metadata(name, SKIP_PATH, seq, tier_is_skipped_message_gone,
+                                   uploads ? WAIT : WAIT_FAILING);
     output_line("Readers of stream %s now pass sequence %lld", name, (long long)seq);
 }

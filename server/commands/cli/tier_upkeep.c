@@ -1,4 +1,3 @@
-/* `midge tier verify`, `prune` and `init`. */
 #include "server/commands/cli/tier_private.h"
 
 #include "server/commands/cli/output.h"

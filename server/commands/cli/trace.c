@@ -44,7 +44,7 @@ struct trace {
     bool is_anonymous, has_import, is_dropped, is_for_server, has_denied_receiver;
     bool has_hidden_account;  /* The trace ends at an import without allow_trace. */
     size_t omitted;           /* the bytes that were cut from the body to make room for the trace's headers */
-    size_t sent;              /* the size of the traced message */
+    size_t sent;              /* How many receivers take the message, and how many possibly do. */
     size_t takers, uncertain; /* the number of receivers that take the message, and of those that may */
     struct json_list stored;  /* the trace events that streams have added */
     slice stream_refusal;
@@ -183,9 +183,8 @@ static slice find_entry(slice list, slice subject)
     return SLICE_EMPTY;
 }
 
-/* Finds the rule in the user's permissions if the server names none. Returns whether it denies the publish.
- */
-static bool find_refusing_permission_rule(struct trace *t, slice publish)
+/* Searches the user's permissions if the server names no entry. Returns whether they deny the publish. */
+static bool find_denying_permission(struct trace *t, slice publish)
 {
     const slice denied = find_entry(json_get(publish, "deny"), t->mapped),
                 allowed = find_entry(json_get(publish, "allow"), t->mapped);
@@ -212,7 +211,7 @@ static slice stored_subject(const struct trace *t, slice name)
                                                                                               : t->mapped;
 }
 
-/* Asks the API for the streams too, because the trace omits offline ones and may name another account's. */
+/* Asks the API for the streams too: the trace omits offline ones, and may name those of another account. */
 static slice describe_streams(const struct trace *t)
 {
     const slice reply = api_optional(api_subject(SLICE_LIT("STREAM.NAMES")),
@@ -404,7 +403,7 @@ static enum outcome outcome_of(const struct trace *t)
     return t->takers > 0 ? TAKEN : t->uncertain > 0 ? UNKNOWN : NOT_TAKEN;
 }
 
-static slice trace_notes(const struct trace *t, slice publish, bool was_delivered)
+static slice make_trace_hints(const struct trace *t, slice publish, bool was_delivered)
 {
     const enum outcome outcome = outcome_of(t);
     const slice allowed = json_get_list(publish, "allow");
@@ -461,8 +460,7 @@ static bool is_accepted_by_first_server(const struct trace *t)
 static slice make_report(const struct trace *t, slice user, slice streams, bool was_delivered)
 {
     static const char *const outcomes[] = {"taken", "refused", "not_taken", "unknown"};
-    /* A mistyped subject may still match a wildcard, so similar subjects are shown even if it was received.
-     */
+    /* A mistyped subject may still match a wildcard, so similar subjects are shown even with a receiver. */
     const size_t typos =
         outcome_of(t) == NOT_TAKEN && !t->has_import ? TYPOS_CLOSE + t->mapped.len / 2 : TYPOS_CLOSE;
     const slice nearest =
@@ -477,7 +475,7 @@ static slice make_report(const struct trace *t, slice user, slice streams, bool 
     r = json_set(r, "outcome", json_of_text(slice_str(outcomes[outcome_of(t)])));
     r = json_set(json_set(r, "servers", json_list_end(&t->servers)), "streams", streams);
     return json_set(json_set(r, "nearest", nearest), "notes",
-                    trace_notes(t, json_get(user, "data.permissions.publish"), was_delivered));
+                    make_trace_hints(t, json_get(user, "data.permissions.publish"), was_delivered));
 }
 
 /* Returns whether the message can be delivered with trace headers, to the same effect, and be traced. */
@@ -505,7 +503,7 @@ void run_trace(void)
     const slice user = t.has_inbox ? api_optional(SLICE_LIT("$SYS.REQ.USER.INFO"), SLICE_EMPTY) : SLICE_EMPTY;
     const slice publish = json_get(user, "data.permissions.publish");
     if (!send_traced(&t, false)) {
-        if (find_refusing_permission_rule(&t, publish))
+        if (find_denying_permission(&t, publish))
             cli_fail(CLI_FAILED, "this user may not publish to %.*s: %.*s", CLI_S(t.subject), CLI_S(t.rule));
         cli_fail(CLI_FAILED, "this server traces only for a user who may publish and subscribe to %s.>",
                  connection_inbox_prefix());
@@ -522,7 +520,7 @@ void run_trace(void)
     }
     count_accepting_streams(&t, streams, traces_delivery);
     if (t.rule.len == 0)
-        find_refusing_permission_rule(&t, publish);
+        find_denying_permission(&t, publish);
     const slice report = make_report(&t, user, streams, delivers);
     if (flag_on("json"))
         json_print(report);

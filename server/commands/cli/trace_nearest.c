@@ -8,7 +8,7 @@
 
 enum { NEAREST = 3, STREAMS_ASKED_MAX = 100 };
 #define FIRST_REPLY_WAIT (2 * NS_PER_SECOND)
-#define NEXT_REPLY_WAIT  (NS_PER_SECOND / 4) /* The number of servers that reply is unknown. */
+#define NEXT_REPLY_WAIT  (NS_PER_SECOND / 4) /* The wait for a further server's reply. */
 
 struct search {
     slice subject;

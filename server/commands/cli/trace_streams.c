@@ -1,4 +1,3 @@
-/* What `midge trace` says about a stream and its consumers. */
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/declare/subjects.h"
 #include "server/commands/cli/json.h"
@@ -15,7 +14,6 @@ static void warn(struct json_list *warnings, slice text)
     json_list_add(warnings, json_of_text(text));
 }
 
-/* Returns why the stream refuses a message of this size, as far as its info shows that, or an empty slice. */
 static slice why_stream_would_refuse_message(slice info, size_t size)
 {
     const slice c = json_get(info, "config");
@@ -134,7 +132,6 @@ static slice granted_consumers(slice stream)
     return json_list_end(&all);
 }
 
-/* Returns the infos of the consumers that the user may see. */
 static slice list_consumers(slice stream)
 {
     struct json_list all = json_list_new();

@@ -21,7 +21,7 @@
 #include <unistd.h>
 
 enum {
-    EXIT_GIVE_UP = 65, /* With this exit code (EX_DATAERR of sysexits.h) the program gives the job up. */
+    EXIT_GIVE_UP = 65,       /* With this exit code (EX_DATAERR) the program gives up on its message. */
     VARIABLE_MAX = 64 << 10, /* bytes of an environment variable; the kernel refuses twice that size */
     ACK_ATTEMPTS = 5,
     TAIL_MAX = 400, /* bytes of the program's error output that fit into a dead letter's detail */
@@ -62,7 +62,7 @@ static bool copy_program_stderr(void)
     const ssize_t got = read(errors.pipe[0], chunk, sizeof chunk);
     if (got <= 0)
         return false;
-    (void)fwrite(chunk, 1, (size_t)got, stderr); /* A closed stderr must not fail the job. */
+    (void)fwrite(chunk, 1, (size_t)got, stderr); /* A closed stderr must not fail the message. */
     const size_t added = (size_t)got < TAIL_MAX ? (size_t)got : TAIL_MAX;
     const size_t kept = errors.len < TAIL_MAX - added ? errors.len : TAIL_MAX - added;
     memmove(errors.tail, errors.tail + errors.len - kept, kept);
@@ -71,8 +71,8 @@ static bool copy_program_stderr(void)
     return true;
 }
 
-/* Returns the end of the job's error output as one line, which begins with a whole UTF-8 character. */
-static slice error_tail(void)
+/* Returns the end of the program's error output as one line, which begins with a whole UTF-8 character. */
+static slice last_program_stderr_text(void)
 {
     size_t from = 0, to = errors.len;
     for (size_t i = 0; i < to; i++)
@@ -89,7 +89,7 @@ static char *writable(slice text)
     return memcpy(cli_alloc(text.len + 1), slice_ptr(text), text.len);
 }
 
-/* Returns a file in memory with the payload. Unlike a pipe, it needs no attention while the program runs. */
+/* Unlike a pipe, a memory file need not be refilled while the program runs. */
 static int open_payload_as_memory_file(slice payload)
 {
     const int fd = memfd_create("payload", MFD_CLOEXEC);
@@ -148,7 +148,7 @@ static int start_program(const struct nats_message *m, const struct codec_ack_re
     return error;
 }
 
-/* Returns the element of the plain backoff for this delivery, which is also its ack wait, or 0. */
+/* Returns the API's `backoff` delay for this delivery, which is also its ack wait, or 0. */
 static int64_t standard_backoff_for_delivery(slice config, uint64_t delivery)
 {
     int64_t wait = 0;
@@ -184,9 +184,9 @@ static int await_program(const struct nats_message *m, int64_t ack_wait)
     return status;
 }
 
-static slice nak_for(slice config, uint64_t delivery)
+static slice make_nak_body(slice config, uint64_t delivery)
 {
-    if (backoff_setting(config).len > 0 && !flag_given("delay"))
+    if (backoff_setting_from_metadata(config).len > 0 && !flag_given("delay"))
         return SLICE_LIT("-NAK");
     const int64_t planned = standard_backoff_for_delivery(config, delivery);
     return cli_format("-NAK {\"delay\":%lld}",
@@ -199,11 +199,11 @@ static void ack_job_by_exit_status(const struct nats_message *m, const struct co
     const bool gives_up = WIFEXITED(status) && WEXITSTATUS(status) == EXIT_GIVE_UP;
     const slice why = WIFEXITED(status) ? cli_format("exit code %d", WEXITSTATUS(status))
                                         : cli_format("signal %d", WTERMSIG(status));
-    const slice tail = error_tail(),
+    const slice tail = last_program_stderr_text(),
                 reason = tail.len > 0 ? cli_format("%.*s: %.*s", CLI_S(why), CLI_S(tail)) : why;
     const slice ack = status == 0 ? SLICE_LIT("+ACK")
                       : gives_up  ? cli_format("+TERM %.*s", CLI_S(reason))
-                                  : nak_for(config, place->delivered);
+                                  : make_nak_body(config, place->delivered);
     const bool may_become_letter =
         status != 0 && !gives_up &&
         json_get_key(json_get(config, "metadata"), SLICE_LIT("midge.dead_letter")).len > 0;
@@ -223,7 +223,7 @@ static void ack_job_by_exit_status(const struct nats_message *m, const struct co
     }
 }
 
-/* A signal takes effect after the job, so that stopping a worker fails no job. */
+/* A signal takes effect only after the program has ended, so that stopping this command fails no message. */
 static void run_job(const struct nats_message *m, slice config)
 {
     struct codec_ack_reply place = {.delivered = 0};
@@ -246,7 +246,7 @@ static void run_job(const struct nats_message *m, slice config)
 }
 
 /* Fails unless the program exists, so that a typo does not use up a delivery. */
-static void check_program(const char *name)
+static void check_program_exists(const char *name)
 {
     const char *path = getenv("PATH");
     bool exists = strchr(name, '/') != NULL ? access(name, X_OK) == 0 : path == NULL;
@@ -261,7 +261,7 @@ static void check_program(const char *name)
 void run_work(void)
 {
     const int64_t count = flag_number("count", 0), idle = flag_number("idle", 0);
-    check_program(operand(2));
+    check_program_exists(operand(2));
     path_check(pipe2(errors.pipe, O_CLOEXEC) == 0 && fcntl(errors.pipe[0], F_SETFL, O_NONBLOCK) == 0,
                "create", "a pipe");
     struct puller puller = puller_open();

@@ -1,4 +1,3 @@
-/* The commands that create, change and list accounts, and revoke what they have issued. */
 #include "server/commands/creds/commands_private.h"
 
 #include "base/array.h"
@@ -247,7 +246,7 @@ void make_account(const struct call *c, const char *name)
 void run_account(const struct call *c)
 {
     lock_creds_dir();
-    call_refuse_options_outside_range(c, OPT_CONNECTIONS, OPT_TAG);
+    call_refuse_inapplicable_options(c, OPT_CONNECTIONS, OPT_TAG);
     call_require_companion_option(c, OPT_PRIVATE, OPT_EXPORT_STREAM, OPT_EXPORT_SERVICE);
     call_require_companion_option(c, OPT_RESPONSE_TYPE, OPT_EXPORT_SERVICE, 0);
     make_account(c, checked_name("an account", call_operand(c, 0, "the account's name")));
@@ -258,7 +257,7 @@ void run_revoke(const struct call *c)
     lock_creds_dir();
     const char *account = checked_name("an account", call_operand(c, 0, "the account"));
     call_operand(c, 1, "the user's name");
-    call_refuse_options_outside_range(c, 0, 0);
+    call_refuse_inapplicable_options(c, 0, 0);
     for (int i = 1; i < c->operand_count && strcmp(account, SYSTEM) == 0; i++) {
         if (strcmp(c->operands[i], "admin") == 0)
             fputs("midge creds: push logs in as this user; create another one of " SYSTEM
@@ -315,7 +314,7 @@ static int64_t time_after_revocation(const struct activation *a)
 
 void run_activate(const struct call *c)
 {
-    call_refuse_options_outside_range(c, OPT_EXPIRES, OPT_EXPIRES);
+    call_refuse_inapplicable_options(c, OPT_EXPIRES, OPT_EXPIRES);
     const struct activation a = activation_of(c);
     const struct key by = read_key(path_to(a.account, "account.seed"), CODEC_NKEY_ACCOUNT);
     slice nats = json_with(SLICE_LIT("{\"type\":\"activation\",\"version\":2}"), "subject",
@@ -330,7 +329,7 @@ void run_activate(const struct call *c)
 void run_deactivate(const struct call *c)
 {
     lock_creds_dir();
-    call_refuse_options_outside_range(c, 0, 0);
+    call_refuse_inapplicable_options(c, 0, 0);
     struct activation a = activation_of(c);
     slice nats = a.claims->generic.json, exports = SLICE_EMPTY;
     slice revoked = json_with_all(json_member(a.export, "revocations"), &a.importer, 1,
@@ -352,7 +351,7 @@ static void list_if_account(const char *, const char *name)
 
 void run_ls(const struct call *c)
 {
-    call_refuse_options_outside_range(c, 0, 0);
+    call_refuse_inapplicable_options(c, 0, 0);
     if (c->operand_count > 0)
         list_account(checked_name("an account", c->operands[0]));
     else if (!exists(path_to("operator.jwt", NULL)))

@@ -1,4 +1,3 @@
-/* Reads the options and operands of a command. */
 #include "server/commands/creds/commands_private.h"
 
 #include "identity/check.h"
@@ -47,7 +46,7 @@ const char *option_name(int id)
     return "";
 }
 
-void call_refuse_options_outside_range(const struct call *c, int from, int to)
+void call_refuse_inapplicable_options(const struct call *c, int from, int to)
 {
     for (size_t i = 0; i < c->count; i++) {
         if (c->given[i].id < from || c->given[i].id > to)

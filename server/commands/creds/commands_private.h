@@ -61,7 +61,7 @@ struct call {
 /* ---- call.c ---- */
 
 const char *option_name(int id);
-void call_refuse_options_outside_range(const struct call *c, int from, int to);
+void call_refuse_inapplicable_options(const struct call *c, int from, int to);
 /* Returns the last use of an option, or NULL. */
 const struct given *call_option(const struct call *c, int id);
 /* Ends the program if the option `id` is given without the option `one` or the option `other`. */

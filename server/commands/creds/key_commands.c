@@ -1,4 +1,3 @@
-/* The commands `key` and `show`. */
 #include "base/array.h"
 #include "server/commands/creds/commands_private.h"
 
@@ -16,7 +15,7 @@ enum { KINDS = countof(kinds) };
 void run_key(const struct call *c)
 {
     const char *name = call_operand(c, 0, "the kind of key");
-    call_refuse_options_outside_range(c, 0, 0);
+    call_refuse_inapplicable_options(c, 0, 0);
     for (size_t i = 0; i < KINDS; i++) {
         if (strcmp(kinds[i].name, name) != 0)
             continue;
@@ -57,7 +56,7 @@ void run_show(const struct call *c)
 {
     slice seed, text = jwt_in_file(read_text(call_operand(c, 0, "the file")), &seed);
     char err[JWT_ERROR_MAX];
-    call_refuse_options_outside_range(c, 0, 0);
+    call_refuse_inapplicable_options(c, 0, 0);
     if (show_seed(text, NULL))
         return;
     struct jwt *t = seed.len == 0 ? NULL : kept(jwt_read(text, err));

@@ -1,4 +1,3 @@
-/* The commands `operator` and `config`. */
 #include "server/commands/creds/commands_private.h"
 
 #include "base/make_path.h"
@@ -10,7 +9,7 @@ void run_operator(const struct call *c)
 {
     const char *name = call_operand(c, 0, "the operator's name");
     const struct call none = {.count = 0};
-    call_refuse_options_outside_range(c, 0, 0);
+    call_refuse_inapplicable_options(c, 0, 0);
     make_creds_dir(path_to("", NULL));
     if (exists(path_to("operator.jwt", NULL)))
         die("there is an operator here already");
@@ -78,7 +77,7 @@ static void print_resolver(const char *dir)
 
 void run_config(const struct call *c)
 {
-    call_refuse_options_outside_range(c, OPT_RESOLVER, OPT_RESOLVER);
+    call_refuse_inapplicable_options(c, OPT_RESOLVER, OPT_RESOLVER);
     struct jwt *t = read_jwt_file(path_to("operator.jwt", NULL));
     slice text = jwt_in_file(read_text(path_to("operator.jwt", NULL)), NULL),
           system = t->operator.system_account;

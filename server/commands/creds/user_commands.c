@@ -1,4 +1,3 @@
-/* The commands `user` and `renew`. */
 #include "server/commands/creds/commands_private.h"
 
 #include "base/must.h"
@@ -55,7 +54,7 @@ slice with_tag(slice nats, const char *tag)
     /* The tag's name, with the colon if the tag has one. */
     const slice name = slice_make(tag, strcspn(tag, ":") + 1);
     slice tags = SLICE_EMPTY, subject = SLICE_EMPTY;
-    /* An account has one stamp tag for each subject, and the bare name removes them all. */
+    /* An account has one stamp tag for each subject. The tag without a subject removes them all. */
     const bool stamps = stamp_tag_read(slice_str(tag), &subject), adds = subject.len > 0;
     for (struct json_walk w = json_walk_of(json_member(nats, "tags")); json_next(&w);) {
         slice old = json_get_text(w.value, "");
@@ -179,7 +178,7 @@ void make_user(const struct call *c, const char *account, const char *user)
 
 void run_renew(const struct call *c)
 {
-    call_refuse_options_outside_range(c, OPT_EXPIRES, OPT_EXPIRES);
+    call_refuse_inapplicable_options(c, OPT_EXPIRES, OPT_EXPIRES);
     renew_user(checked_name("an account", call_operand(c, 0, "the account")),
                checked_name("a user", call_operand(c, 1, "the user's name")),
                c->count > 0 ? lifetime(call_option(c, OPT_EXPIRES)) : 0);
@@ -187,7 +186,7 @@ void run_renew(const struct call *c)
 
 void run_user(const struct call *c)
 {
-    call_refuse_options_outside_range(c, OPT_TAG, OPT_BEARER);
+    call_refuse_inapplicable_options(c, OPT_TAG, OPT_BEARER);
     call_require_companion_option(c, OPT_RESPONSE_TTL, OPT_ALLOW_RESPONSES, 0);
     make_user(c, checked_name("an account", call_operand(c, 0, "the account")),
               checked_name("a user", call_operand(c, 1, "the user's name")));

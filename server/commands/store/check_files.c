@@ -391,7 +391,7 @@ static void check_side_file(struct check *c, const char *path, const char *shown
         c->bytes += file.len;
         const struct store_keys keys = {.key = c->tree->opt->key, .prev_key = c->tree->opt->prev_key};
         /* A file that cannot be decrypted is left empty, and so is reported below. */
-        (void)index_unseal(&keys, &file);
+        (void)index_file_decrypt(&keys, &file);
         enum side_fault fault = side_open(&r, buf_view(&file));
         while (fault == SIDE_GOOD)
             fault = next_entry(&r, name);

@@ -68,7 +68,6 @@ static void clear_entry(struct overlay *o, struct entry *e)
     e->alias = NULL;
 }
 
-/* Returns the entry at the path, and creates it if there is none. */
 static struct entry *put(struct overlay *o, const char *path, enum entry_kind kind)
 {
     struct entry *e = find(o, path);
@@ -428,7 +427,7 @@ static int rename_folder(struct overlay *o, const char *from, const char *to)
     return rc;
 }
 
-/* The recursion is as deep as the folders of a stream, which is two. */
+/* The recursion is as deep as a stream's directories, which is two levels. */
 static int overlay_rename(struct disk *d, const char *from, const char *to)
 {
     struct disk_stat st;

@@ -188,18 +188,18 @@ bool __wrap_js_screen_allows_restore(slice requester, struct delivery *d, struct
            __real_js_screen_allows_restore(requester, d, a, c, f);
 }
 
-WRAP(receivers_announce_denials);
-void __wrap_receivers_announce_denials(struct delivery *d)
+WRAP(receivers_announce_deny_lists);
+void __wrap_receivers_announce_deny_lists(struct delivery *d)
 {
     if (bug != CONSUMERS_SEND_WITHOUT_SURVEY)
-        __real_receivers_announce_denials(d);
+        __real_receivers_announce_deny_lists(d);
 }
 
-WRAP(receivers_on_deny_notice);
-void __wrap_receivers_on_deny_notice(struct delivery *d, struct delivery_peer *p)
+WRAP(receivers_on_denies_note);
+void __wrap_receivers_on_denies_note(struct delivery *d, struct delivery_peer *p)
 {
     if (bug != PEERS_ARE_NOT_ASKED)
-        __real_receivers_on_deny_notice(d, p);
+        __real_receivers_on_denies_note(d, p);
 }
 
 WRAP(receivers_would_withhold);

@@ -113,7 +113,7 @@ static void keep_failing(bool)
 
 static void have_empty_reserve(void)
 {
-    must_set_reserve(keep_failing);
+    must_set_memory_reserve_hook(keep_failing);
 }
 
 static void blocks_have_their_contents(void)
@@ -168,11 +168,11 @@ static void a_file_and_stderr_both_have_the_line(void)
 
 static void a_reserve_is_open_only_for_the_second_attempt(void)
 {
-    must_set_reserve(count_use);
+    must_set_memory_reserve_hook(count_use);
     failures = 1;
     free(must_malloc(8));
     free(must_malloc(8));
-    must_set_reserve(NULL);
+    must_set_memory_reserve_hook(NULL);
     CU_ASSERT(uses[true] == 1 && uses[false] == 1);
 }
 

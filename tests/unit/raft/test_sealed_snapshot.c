@@ -40,10 +40,10 @@ static void test_each_private_part_is_sealed_and_opens_again(void)
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         struct byte_buf plain = snapshot_with(slice_str(names[i])), sealed = {}, opened = {};
         bool is_outdated;
-        CU_ASSERT_EQUAL(raft_snapshot_seal(keys, buf_view(&plain), &sealed), 0);
+        CU_ASSERT_EQUAL(raft_snapshot_encrypt(keys, buf_view(&plain), &sealed), 0);
         CU_ASSERT(sealed.len > 0 &&
                   memmem(buf_view(&sealed).ptr, sealed.len, SECRET.ptr, SECRET.len) == NULL);
-        CU_ASSERT_EQUAL(raft_snapshot_unseal(keys, buf_view(&sealed), &opened, &is_outdated), 0);
+        CU_ASSERT_EQUAL(raft_snapshot_decrypt(keys, buf_view(&sealed), &opened, &is_outdated), 0);
         CU_ASSERT(slice_eq(buf_view(&opened), buf_view(&plain)) && !is_outdated);
         buf_free(&plain);
         buf_free(&sealed);

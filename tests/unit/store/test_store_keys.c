@@ -28,10 +28,10 @@ static void test_encrypted_files(void)
         struct byte_buf file = {0};
         buf_bytes(&file, ttls, len);
         CU_ASSERT_EQUAL(side_open(&r, buf_view(&file)), SIDE_VERSION);
-        CU_ASSERT_FALSE(index_unseal(&(struct store_keys){.key = SLICE_LIT("other")}, &file));
+        CU_ASSERT_FALSE(index_file_decrypt(&(struct store_keys){.key = SLICE_LIT("other")}, &file));
         buf_bytes(&file, ttls, len);
-        CU_ASSERT(
-            index_unseal(&(struct store_keys){.key = SLICE_LIT("other"), .prev_key = o.keys.key}, &file));
+        CU_ASSERT(index_file_decrypt(&(struct store_keys){.key = SLICE_LIT("other"), .prev_key = o.keys.key},
+                                     &file));
         CU_ASSERT_EQUAL(side_open(&r, buf_view(&file)), SIDE_GOOD);
         CU_ASSERT_EQUAL(side_get_ttl(&r, &expires, &seq), SIDE_GOOD);
         CU_ASSERT_EQUAL(expires, FIXTURE_NOW + 3600 * SECOND);

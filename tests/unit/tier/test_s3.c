@@ -162,8 +162,8 @@ static void the_instance_is_found_by_its_mode(void)
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         const char *const mode[] = {"AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE", rows[i][0], NULL};
         variables = mode;
-        CU_ASSERT_TRUE(
-            slice_eq_str(s3_instance_endpoint(&(struct s3_config){.variable = listed_variable}), rows[i][1]));
+        CU_ASSERT_TRUE(slice_eq_str(
+            s3_instance_metadata_url(&(struct s3_config){.variable = listed_variable}), rows[i][1]));
     }
     variables = NULL;
 }

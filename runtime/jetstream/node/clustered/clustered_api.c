@@ -211,8 +211,7 @@ static bool cannot_describe(struct js_clustered *c, slice account, slice stream)
     return s != NULL && js_clustered_role(c, s, NULL) == API_LEADERLESS;
 }
 
-/* Returns whether the others may have elected a new meta leader, because a quorum is offline or has been
- * silent for nearly an election timeout. */
+/* That is possible if a quorum is offline, or has been silent for nearly an election timeout. */
 static bool may_have_lost_leadership(const struct js_clustered *c)
 {
     const struct raft_group *meta = js_cluster_meta(c->node->cluster);
@@ -370,7 +369,7 @@ static void defer_error_until_leader_confirmed(struct js_clustered *c, const str
     leader_check_wait(meta, &u->waiter);
 }
 
-/* Delays a request that lacks storage until the next usage reports, which may show a delete or purge. */
+/* The request lacks storage, and the next usage reports may show that a delete or purge has freed some. */
 static void defer_request_until_usage_reports(struct js_clustered *c, const struct internal_msg *m)
 {
     const bool is_first = c->api->for_room.queue.first == NULL;

@@ -35,7 +35,7 @@ struct clustered_api {
     struct leader_wait for_lead;
     struct leader_wait for_commit; /* Info requests for unknown assets, which the next commit may create. */
     struct leader_wait for_room;   /* Requests that lack storage, and wait for newer usage reports. */
-    /* The refusals of unknown names that wait until a quorum has confirmed this meta leader. */
+    /* These delay "not found" replies until a quorum has confirmed this meta leader. */
     struct group_member meta;
     struct held_budget unconfirmed;
 
@@ -50,7 +50,7 @@ struct clustered_api {
     enum js_error unknown_name;         /* The refusal that waits in `unconfirmed`, or JS_OK. */
     enum js_error refusal; /* The error for a request in the stage REQUEST_OVERDUE, if it is not 10008. */
     bool may_wait_for_room;
-    bool needs_room; /* The request waits in `for_room`. */
+    bool needs_room;
 };
 
 /* Subscribes to $JS.API.> and the internal subjects, and starts the usage reports. Returns false if a subject

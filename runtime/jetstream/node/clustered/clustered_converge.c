@@ -503,7 +503,6 @@ static void end_finished_migration(struct converging *g)
     end(g->clustered, find(g->clustered, g->account, g->name, g->consumer));
 }
 
-/* Starts a migration of the asset. */
 static void add(struct js_clustered *c, slice account, slice stream, slice consumer)
 {
     struct converging *g = must_calloc(1, sizeof *g + account.len + stream.len + consumer.len);

@@ -11,7 +11,6 @@
 
 #include "jetstream/node/clustered/clustered.h"
 
-/* Starts, wakes or ends the migration of the asset that a committed change concerns. */
 void js_converge_on_change(struct js_clustered *, const struct meta_change *);
 /* Handles JS_EVENT_MEMBERS_DIFFER. `consumer` is empty for the stream's group. */
 void js_converge_request(struct js_account *, slice stream, slice consumer);

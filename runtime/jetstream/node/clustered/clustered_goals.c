@@ -315,7 +315,8 @@ static void report_failure(struct js_clustered *c, slice account, const struct j
 static void run_failed(struct js_clustered *c, struct js_goal *g)
 {
     slice account = g->account->account->name;
-    /* Reporting this would make the meta leader refuse the client before it can revoke the creation. */
+    /* A lack of descriptors is not reported: the client would get the error before the creation is revoked.
+     */
     const bool lacks_descriptors = g->restored == NULL && js_failure_lacks_descriptors(&g->failure);
     g->revocable &= !lacks_descriptors;
     bool absent = g->result == JS_GOAL_ABSENT;

@@ -157,7 +157,7 @@ static bool is_paused_consumer_with_quorum(struct js_clustered *c, const struct 
            js_clustered_online(c, &a->group) > a->group.peers.count / 2;
 }
 
-static void send_pause_query(void *ctx)
+static void poll_leader_until_consumer_paused(void *ctx)
 {
     struct clustered_query *q = ctx;
     struct js_clustered *c = q->clustered;
@@ -170,7 +170,7 @@ static void send_pause_query(void *ctx)
     }
     int64_t wait = q->waited == 0 ? TIMEOUT / 1024 : q->waited < TIMEOUT / 16 ? q->waited : TIMEOUT / 16;
     q->waited += wait;
-    js_node_arm(c->node, &q->pending.timer, wait, send_pause_query, q);
+    js_node_arm(c->node, &q->pending.timer, wait, poll_leader_until_consumer_paused, q);
     js_clustered_send_query(c, q->token, &(struct asset_name){t->account, t->stream, t->consumer},
                             SLICE_EMPTY);
 }
@@ -178,8 +178,8 @@ static void send_pause_query(void *ctx)
 void js_clustered_await_pause(struct js_clustered *c, struct js_task *t)
 {
     JS_ASSERT_API_LOOP(c->node);
-    struct clustered_query *q = js_clustered_query_new(c, t, send_pause_query);
-    send_pause_query(q);
+    struct clustered_query *q = js_clustered_query_new(c, t, poll_leader_until_consumer_paused);
+    poll_leader_until_consumer_paused(q);
 }
 
 void js_clustered_on_reply(struct js_clustered *c, slice subject, slice body)

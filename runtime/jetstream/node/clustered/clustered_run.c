@@ -120,7 +120,6 @@ static void stay_offline(struct js_clustered *c, const struct meta_change *m, st
     }
 }
 
-/* Closes a stream that was opened by an outdated assignment on this volume. */
 static void close_outdated(struct js_clustered *c, const struct meta_change *m)
 {
     struct js_goal *g = js_goal_new(JS_WANT_CLOSED, m->stream->config.name, SLICE_EMPTY);
@@ -168,7 +167,8 @@ static bool run_asset(struct js_clustered *c, const struct meta_change *m, bool 
         forget_stream(c, m);
     switch (v.action) {
     case COPY_RUN:
-        /* The replica's directory starts empty, so mark it: a later start must not take it for restored. */
+        /* The replica's directory starts empty, so write a marker file, or a later start assumes a restore.
+         */
         if (of_stream && runs && e.is_replicated && copy_lacks_backup(&e)) {
             js_stored_set_mark(c, m->stream, MARK_RECEIVING, true);
             js_stored_sync_marks(c);

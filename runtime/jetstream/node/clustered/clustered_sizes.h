@@ -18,9 +18,7 @@
 
 /* Reports the sizes that are due, and forgets old ones. Call it every 1.5 seconds. */
 void js_sizes_round(struct js_clustered *);
-/* Reports the size of one stream, if that is due. */
 void js_sizes_report(struct js_clustered *, struct hosted_stream *);
-/* Returns whether the account has room for the stream's present bytes under its next configuration. */
 bool js_sizes_has_quota_for_replicas(struct js_clustered *, const struct catalog_stream *,
                                      const struct stream_config *next);
 /* Takes a message on $SYS.JSC.<what>. Returns false if it is not a report of sizes. */

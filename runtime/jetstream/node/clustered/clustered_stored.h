@@ -12,7 +12,7 @@
 #include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/clustered/copy_verdict.h"
 
-/* Notes the Raft groups on the disk. Call it before the meta group starts. */
+/* Records which Raft groups are on the disk. Call it before the meta group starts. */
 void js_stored_open(struct js_clustered *);
 /* Disarms the timer, when the API loop stops. */
 void js_stored_end(struct js_clustered *);
@@ -39,11 +39,9 @@ void js_stored_sync_marks(const struct js_clustered *);
 void js_stored_review_later(struct js_clustered *);
 /* Returns whether the meta group had files at the start. */
 bool js_stored_had_log(const struct js_clustered *);
-/* Compares the stored Raft logs with the assignments. Call it after this server has replayed its own meta
- * log, and before the resulting changes are reported. */
+/* Call it after this server has replayed its own meta log, and before the changes are reported. */
 void js_stored_find_unassigned_raft_logs(struct js_clustered *);
-/* Returns whether js_stored_find_unassigned_raft_logs has found a Raft log without an assignment. A power cut
- * can lose recent assignments, so that log may belong to any stream or consumer. */
+/* A power cut can lose recent assignments, so such a log may belong to any stream or consumer. */
 bool js_stored_has_unassigned_raft_log(const struct js_clustered *);
 /* Returns whether this server is one of the group's peers, or must keep running it until others have the
  * data. */

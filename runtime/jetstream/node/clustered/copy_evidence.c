@@ -109,7 +109,6 @@ static void add_assignment(const struct js_clustered *c, const struct stream_ass
     e->is_unrestored = js_clustered_is_restore_incomplete(c, s);
 }
 
-/* Returns whether the directory still belongs to the stream that a restore has replaced. */
 static bool is_directory_of_replaced_stream(const struct js_clustered *c, slice account,
                                             const struct stream_assignment *s)
 {

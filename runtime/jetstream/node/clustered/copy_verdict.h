@@ -132,7 +132,7 @@ struct copy_evidence {
     bool has_tombstone;
     bool was_handed_over; /* The previous assignment made this copy a member of a Raft group. */
     bool has_left_group;  /* The assigned group's log was deleted here, and the copy went on without it. */
-    /* Whether the copy or its consumers may have limits, rules or groups that differ from the table's. */
+    /* Whether the copy or its consumers may have limits, policies or groups unlike their assignments. */
     enum copy_fact differs;
 
     /* These fields describe the assignment. */

@@ -14,7 +14,7 @@ bool beside_leader_is_busy_and_colocated(const struct consumer_replica *r)
            stream_leader(r) != 0 && consumer_replica_leader(r) == stream_leader(r);
 }
 
-/* Returns whether `to` is a member that can serve, and every member takes part in a handover. */
+/* `to` must be able to serve, and every member must be an available midge server. */
 static bool can_hand_over(const struct group_member *m, raft_id to)
 {
     const struct raft_status s = js_group_state(m->group);
@@ -29,7 +29,7 @@ static bool can_hand_over(const struct group_member *m, raft_id to)
 
 void beside_leader_move_consumer_if_due(struct consumer_replica *r)
 {
-    /* Commits may be announced late unless the stream's leader, which waits for them, is a follower here. */
+    /* Commits may be announced late only if this server leads both the consumer and its stream. */
     group_member_allow_late_commit_notice(&r->member, !consumer_replica_is_follower(r) &&
                                                           hosted_stream_leads(r->member.stream));
     const uint64_t delivered = consumer_store_state(r->instance.state)->delivered.consumer;

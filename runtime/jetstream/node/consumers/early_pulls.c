@@ -15,7 +15,7 @@ enum { IMPORTED_PULLS = 256, IMPORTED_TEXT_MAX = 1024 };
 
 struct imported_pull {
     slice subject, account, reply; /* in `text` */
-    bool was_seen; /* The worker's subscription was here, so its absence means that it has left. */
+    bool was_seen; /* The client's subscription was here, so its absence means that it has left. */
     uint8_t text[];
 };
 

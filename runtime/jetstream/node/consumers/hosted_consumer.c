@@ -84,7 +84,7 @@ static void on_retry(void *ctx)
     consumer_resume(c->engine);
 }
 
-static enum consumer_verdict retry_soon(struct hosted_consumer *c)
+static enum consumer_verdict schedule_delivery_retry(struct hosted_consumer *c)
 {
     struct net_loop *l = c->stream->shard->loop;
     net_arm(l, &c->retry, l->now + RETRY_NS, on_retry, c);
@@ -106,8 +106,8 @@ static enum consumer_verdict check_receiver_deny_lists(void *ctx, const struct c
     struct survey s = {.stored = m->subject, .seq = m->seq, .since = since};
     receivers_survey(d, &from, c->stream->account, m->to, &s);
     if (survey_is_pending(&s))
-        return retry_soon(c);
-    /* A denied worker may have left its pull behind, so a message without receivers is not sent either. */
+        return schedule_delivery_retry(c);
+    /* A denied client may have left its pull behind, so a message without receivers is not sent either. */
     return s.takes ? CONSUMER_TAKEN : s.denies ? CONSUMER_FORBIDDEN : CONSUMER_NO_INTEREST;
 }
 
@@ -134,7 +134,7 @@ static enum consumer_verdict deliver(void *ctx, const struct consumer_message *m
     case DELIVERY_NOT_NOW:
         break;
     }
-    return retry_soon(c);
+    return schedule_delivery_retry(c);
 }
 
 static void answer(void *ctx, slice to, slice reply, slice hdr)
@@ -384,17 +384,17 @@ static bool postpone(void *ctx, const struct consumer_request *r)
         .subject = consumer_name(c->engine), .reply = r->reply, .hdr = r->hdr, .data = r->data};
     uint8_t room[1024];
     struct codec_out hdr = codec_out_on(room, sizeof room);
-    /* While the request waits in a queue, only its headers can identify a local worker. */
+    /* While the request waits in a queue, only its headers can identify a local client. */
     if (r->cid != 0 && c->stream->replica != NULL) {
         char worker[UNFINISHED_WORKER_MAX];
         codec_headers_set(&hdr, r->hdr, SLICE_LIT(UNFINISHED_WORKER_HEADER),
-                          unfinished_worker_text(worker, r->cid, r->server, SLICE_EMPTY));
+                          format_pull_client_header(worker, r->cid, r->server, SLICE_EMPTY));
         m.hdr = codec_out_ok(&hdr) ? codec_out_slice(&hdr) : m.hdr;
     }
     return replica_defer_read(c->stream, &m, serve_deferred_pull);
 }
 
-static void on_replica_checked(struct hosted_stream *h, const struct stream_message *m, int64_t)
+static void on_stream_replica_current(struct hosted_stream *h, const struct stream_message *m, int64_t)
 {
     const struct hosted_consumer *c = hosted_consumer_find(h, m->subject);
     if (c != NULL)
@@ -407,7 +407,7 @@ static bool check_replica(void *ctx, int64_t ticket)
     uint8_t bytes[8];
     put_u64(bytes, (uint64_t)ticket);
     const struct stream_message m = {.subject = consumer_name(c->engine), .data = slice_make(bytes, 8)};
-    return replica_defer_read(c->stream, &m, on_replica_checked);
+    return replica_defer_read(c->stream, &m, on_stream_replica_current);
 }
 
 static void log_line(void *ctx, int level, const char *line)
@@ -760,7 +760,6 @@ static bool start_engine(struct hosted_consumer *c, slice name, const struct con
     return ok;
 }
 
-/* Returns a STARTING consumer without subscriptions. */
 static struct hosted_consumer *allocate(struct hosted_stream *s)
 {
     struct hosted_consumer *c = must_calloc(1, sizeof *c);

@@ -78,7 +78,7 @@ enum store_rc consumer_instance_close(struct consumer_instance *, bool deleted, 
  * consumer.
  *
  * The reply subject of a pull that another server has imported always has interest, by a wildcard. So the
- * file also remembers the worker's own reply subject, which the request names in its client info. */
+ * file also remembers the client's own reply subject, which the request names in its client info. */
 
 /* Part of a hosted consumer; zeroed at first. */
 struct early_pulls {
@@ -91,15 +91,14 @@ struct early_pulls {
 
 /* Returns whether a message on the subject would reach a subscriber, also by a gateway's reply mapping. */
 bool js_reply_has_interest(const struct hosted_consumer *, slice subject);
-/* Remembers the worker's reply subject, if the request is a pull or +NXT that another server has imported. */
+/* Remembers the client's reply subject, if the request is a pull or +NXT that another server has imported. */
 void js_record_imported_pull_client(struct hosted_consumer *, const struct internal_msg *);
-/* Returns whether the subject is the reply of an imported pull whose worker has left. */
+/* `subject` is the reply subject of the imported pull. */
 bool js_imported_pull_client_has_left(const struct hosted_consumer *, slice subject);
 /* Returns true if it has copied the request, and gives it to the consumer later. */
 bool early_pulls_hold(struct hosted_consumer *, const struct internal_msg *);
 /* Gives the consumer the requests that have interest now, or are overdue. */
 void early_pulls_release(void *hosted_consumer);
-/* Drops the requests that wait, and frees everything. */
 void early_pulls_close(struct hosted_consumer *);
 
 /* ==== hosted_consumer.c */
@@ -217,7 +216,6 @@ bool hosted_consumers_open(struct hosted_stream *, struct found_consumer *, stru
 /* Calls `fn` for each consumer that an open stream of a single server has on the disk and could not open. The
  * name "*" means that they cannot be listed. It waits for the disk only after such a failure. */
 void hosted_consumers_find_failed(const struct hosted_stream *, void (*fn)(void *ctx, slice name), void *ctx);
-/* Returns whether the consumer is stored, but has failed to open. */
 bool hosted_consumer_has_failed(const struct hosted_stream *, slice name);
 /* [any] Sets the `state` from which the consumer's other replicas start. Returns false on allocation failure.
  */

@@ -6,7 +6,7 @@
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/node/replica/replica.h"
 
-static bool has_memory_state(const struct hosted_stream *h, const struct consumer_config *c)
+static bool is_consumer_state_in_memory(const struct hosted_stream *h, const struct consumer_config *c)
 {
     return !c->direct && (c->mem_storage || h->dir == NULL);
 }
@@ -16,7 +16,7 @@ static bool has_anything_in_memory(const struct hosted_stream *h)
     bool has = h->dir == NULL;
     for (size_t i = 0; !has && i < h->consumers.hosted.count; i++) {
         const struct hosted_consumer *c = h->consumers.hosted.items[i].value;
-        has = c->replica == NULL && has_memory_state(h, consumer_config(c->engine));
+        has = c->replica == NULL && is_consumer_state_in_memory(h, consumer_config(c->engine));
     }
     for (size_t i = 0; !has && i < h->consumers.members.count; i++)
         has = ((const struct group_member *)h->consumers.members.items[i].value)->config.memory;
@@ -52,7 +52,8 @@ static bool keep_memory_state(struct dormant_stream *d, struct hosted_stream *h)
         ok = save_in_memory_raft_log(d, h->consumers.members.items[i].value) && ok;
     for (size_t i = 0; d->node->clustered == NULL && i < h->consumers.hosted.count; i++) {
         const struct hosted_consumer *c = h->consumers.hosted.items[i].value;
-        ok = (!has_memory_state(h, consumer_config(c->engine)) || keep_consumer(d, c->engine)) && ok;
+        ok = (!is_consumer_state_in_memory(h, consumer_config(c->engine)) || keep_consumer(d, c->engine)) &&
+             ok;
     }
     hosted_states_keep(h);
     assert(d->states.items == NULL);

@@ -13,7 +13,7 @@
  * reply could pass for a new message from the stored message's publisher, so that header is removed. */
 static enum delivery_verdict send_reply(struct hosted_stream *h, struct js_outgoing out)
 {
-    if (out.hdr.len == 0 || !stamp_is_on(account_share(h->account)) ||
+    if (out.hdr.len == 0 || !stamp_is_enabled_for_account(account_share(h->account)) ||
         !stamp_applies_to_subject(account_share(h->account), out.to))
         return js_shard_send(h->shard, h->account, &out);
     struct stamped room;

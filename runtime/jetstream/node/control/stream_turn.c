@@ -54,8 +54,8 @@ static void report_unreplicated_writes(struct hosted_stream *h)
     if (cluster == NULL || h->replica != NULL || h->dir == NULL || !hosted_stream_is_open(h))
         return;
     uint64_t last = hosted_store_state(h).last;
-    if (last > h->control->noted_last && js_cluster_note_unreplicated_write(cluster))
-        /* If this call is lost, the next tick does it. */
+    if (last > h->control->noted_last && js_cluster_on_unreplicated_write(cluster))
+        /* If this call is lost, the next tick raises the generation. */
         js_call_api(h->js_account, h->name, raise_volume_generation, (struct js_args){0});
     h->control->noted_last = last;
 }

@@ -71,7 +71,7 @@ void js_shard_cancel_stream_upkeep(struct hosted_stream *h)
 }
 
 /* Lets a store that cannot write probe the disk, so that the health check recovers without a publish. Queues
- * a store that has a backlog, and wakes a tier that has to free the disk. */
+ * a store that has maintenance left, and wakes a tier that has to free the disk. */
 static void check_store_on_tick(struct hosted_stream *h, unsigned *probes, int64_t now)
 {
     if (status_of(h).failure != STORE_OK && (*probes)++ < PROBES_MAX)
@@ -104,8 +104,7 @@ static void check_scheduled_stores(struct js_shard *s, int64_t now)
     }
 }
 
-/* Maintains the next streams in rotation. That finds the work that no change has announced, such as a block
- * whose fsync has failed. */
+/* The rotation finds the work that no change has announced, such as a block whose fsync has failed. */
 static void maintain_next_streams_in_rotation(struct js_shard *s, int64_t now)
 {
     const size_t share = s->stream_count / ROTATION_TICKS + 1;

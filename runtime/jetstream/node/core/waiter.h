@@ -82,9 +82,9 @@ struct js_waiter {
     struct js_waiter *next, **link;
 };
 
-/* Returns a local waiter, which borrows the task. */
+/* Returns a waiter that borrows the task. */
 struct js_waiter *js_waiter_new(struct js_node *, struct js_task *);
-/* Returns a copied waiter. It copies the request's kind, names and addresses. */
+/* Returns a waiter with its own copy of the request's kind, names and addresses. */
 struct js_waiter *js_waiter_copy(struct js_node *, const struct js_task *request);
 /* Frees a waiter, which may be NULL, without a reply. A local task stays with the API. */
 void js_waiter_free(struct js_waiter *);

@@ -51,10 +51,8 @@ void incoming_close(struct handover *);
 /* Queues a request to be served before the host's own ones. Returns false if there is no room. */
 bool incoming_add(struct handover *, const struct internal_msg *);
 
-/* Returns whether all requests that other servers sent before they began to number them have arrived, or are
- * overdue. The caller must poll, because nothing reports a change. */
+/* Returns true once all unnumbered requests have arrived or are overdue. The caller must poll. */
 bool numbering_has_drained_older_requests(const struct handover *);
-/* Ends what handover_number_requests has begun. */
 void numbering_end(struct handover *);
 
 #endif

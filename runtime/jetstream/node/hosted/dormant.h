@@ -28,7 +28,6 @@ struct dormant_stream {
     struct names logs;   /* the Raft logs that were in memory, by the names of their groups */
 };
 
-/* Takes over the store of a stream that has closed. */
 void dormant_put_store(struct dormant_stream *, struct store *);
 /* Returns the store, which the caller then owns. Returns NULL if it has none, or if the record is NULL. */
 struct store *dormant_take_store(struct dormant_stream *);

@@ -21,7 +21,6 @@
  * max_buffered_msgs or max_buffered_size on, it paces the publisher. When the queue is full, it refuses the
  * message with status 429 and logs a warning. */
 
-/* [API loop] Initializes the ingress of a new stream. */
 void js_ingest_init(struct hosted_stream *);
 /* [stream's loop] Subtracts a message from the queue's size. Call it once for each publish that is consumed.
  */
@@ -53,11 +52,9 @@ bool js_trace_publish(struct hosted_stream *, struct stream_publish *, struct ms
 
 /* Returns the callbacks through which the stream's engine reserves and releases bytes. */
 struct stream_quota js_quota_of(struct hosted_stream *);
-/* Returns whether the stream must take no message now, because its server has used its share of the account's
- * quota. The next round of usage reports wakes the stream. */
+/* Returns true if the server has used its share of the quota. The next usage round wakes the stream. */
 bool js_quota_must_pause_stream(struct hosted_stream *);
-/* Publishes to the account's usage how many bytes this stream has proposed and not yet stored. Call it after
- * each turn. */
+/* Adds the stream's proposed but unstored bytes to the account's usage. Call it after each turn. */
 void js_quota_update_bytes_in_flight(struct hosted_stream *);
 /* Adds the size of the stream's store to the counters after it was opened (`on`), or subtracts it before it
  * is closed. */

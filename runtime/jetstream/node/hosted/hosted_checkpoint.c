@@ -66,7 +66,7 @@ enum store_rc hosted_checkpoint_load(struct hosted_stream *h, struct store *stor
     enum store_rc rc = STORE_OK;
     for (size_t i = 0; rc == STORE_OK && i < CHECKPOINT_FILES; i++) {
         rc = hosted_file_read(h, file_names[i], FILE_MAX, &bytes[i]);
-        if (!index_unseal(&h->shard->node->options.keys, &bytes[i]))
+        if (!index_file_decrypt(&h->shard->node->options.keys, &bytes[i]))
             warn(h, "decrypt", file_names[i], STORE_WRONG_KEY);
         files[i] = buf_view(&bytes[i]);
     }

@@ -47,7 +47,7 @@ static inline bool is_listed(const struct hosted_stream *h, enum effect_kind kin
            stream_has_effect(stream_config(h->engine), kind, subject);
 }
 
-/* A consumer delete is always allowed, because a source that an update has removed still sends one. */
+/* A consumer delete is always allowed: the stream still sends one to an origin that an update has removed. */
 static inline bool is_api_call_allowed_by_config(const struct hosted_stream *h, slice subject)
 {
     return slice_starts(subject, SLICE_LIT("$JS.API.CONSUMER.")) || is_listed(h, EFFECT_CALL, subject) ||

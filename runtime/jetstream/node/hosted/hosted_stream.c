@@ -92,7 +92,6 @@ static int by_subject(const void *a, const void *b)
     return slice_cmp(((const struct known_sub *)a)->subject, ((const struct known_sub *)b)->subject);
 }
 
-/* Returns the stream's subscriptions sorted by subject. */
 static struct known_sub *sort_known(const struct hosted_stream *h, size_t *count)
 {
     struct known_sub *known = must_calloc(h->subs.count + 1, sizeof *known);

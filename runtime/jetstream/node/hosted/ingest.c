@@ -208,7 +208,7 @@ take_delivery(struct delivery_service *ingress, struct delivery *d, struct origi
 {
     const struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingest.service);
     struct stamped room;
-    if (!stamp_is_on(account_share(h->account)))
+    if (!stamp_is_enabled_for_account(account_share(h->account)))
         return enqueue(ingress, d, from, m);
     struct message *plain = stamp_strip(m, &room);
     const enum delivery_verdict verdict = plain != NULL ? enqueue(ingress, d, from, plain) : DELIVERY_NO;
@@ -224,8 +224,7 @@ static enum delivery_verdict take(struct delivery_service *ingress, struct deliv
                : enqueue(ingress, d, from, m);
 }
 
-/* Returns whether the stream accepts a train of messages in one call. A publisher can be paused only between
- * trains, so a train must not fill more than half of the queue. */
+/* A publisher can be paused only between trains, so a train must not fill more than half of the queue. */
 static bool can_accept_message_train(struct delivery_service *ingress)
 {
     struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingest.service);

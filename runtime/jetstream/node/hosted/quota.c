@@ -125,7 +125,6 @@ static void changed(void *ctx, int64_t bytes)
     report_size(h);
 }
 
-/* Returns the most by which the stream can grow. */
 static int64_t max_growth_of(const struct hosted_stream *h)
 {
     const struct stream_config *c = stream_config(h->engine);

@@ -444,8 +444,7 @@ static void remove_if_empty(struct js_account *a, const char *name, const char *
         js_load_mark_recovered(a, slice_str(name));
 }
 
-/* Puts a consumer whose directory is gone into the catalog as offline, so that no client creates it again and
- * starts over without notice. */
+/* The consumer's directory is gone. It stays offline, so that no client recreates it and starts over. */
 static void add_missing_consumer(void *loader, slice name)
 {
     struct js_loader *l = loader;
@@ -474,7 +473,6 @@ static struct found_consumer *add_dormant_consumers(struct js_loader *l, struct 
     return all;
 }
 
-/* Starts to open the memory streams that the account had when it lost JetStream. */
 static void load_dormant_streams(struct js_loader *l)
 {
     struct js_account *a = l->account;

@@ -24,7 +24,7 @@ enum step {
     STEP_JOURNAL,
 };
 
-/* The first `count` erases. `index` is the log index of the last one, or 0 without a Raft log. */
+/* The erases so far: their number, and the log index of the last one, or 0 without a Raft log. */
 struct erases {
     uint64_t count, index;
 };
@@ -33,7 +33,8 @@ struct erasure {
     struct erases wanted, running, done;
     uint64_t forgotten; /* The log index up to which this server has proposed to forget the erases. */
     enum step step;
-    uint64_t goal; /* the log index that a snapshot must cover, or the ticket of storage_drop_segments */
+    uint64_t
+        goal; /* the log index that a snapshot must cover, or the ticket of storage_drop_journal_segments */
     int64_t began, next_snapshot;
     struct js_waiters clients;
     struct net_timer timer;
@@ -54,7 +55,6 @@ static bool is_on_disk(const struct hosted_stream *h)
     return stream_config(h->engine)->storage == STORE_FILE;
 }
 
-/* Returns the stream's state, which the first call allocates. */
 static struct erasure *get_or_create_erasure_state(struct hosted_stream *h)
 {
     if (h->erasure == NULL)
@@ -64,7 +64,6 @@ static struct erasure *get_or_create_erasure_state(struct hosted_stream *h)
 
 /* ---- the other replicas ---- */
 
-/* Returns the log index of the last erase that the member has reported, or 0. */
 static uint64_t last_erase_reported_by(const struct erasure *e, raft_id member)
 {
     for (size_t i = 0; i < READ_PEERS_MAX; i++) {
@@ -91,7 +90,7 @@ static bool is_erase_waiting_for_follower(const struct hosted_stream *h, uint64_
     return false;
 }
 
-/* Followers report only to the leader of the erase, so a replica that no longer leads cannot confirm it. */
+/* Followers report only to the leader that proposed the erase, so a former leader cannot confirm it. */
 static bool erase_is_unconfirmed(const struct hosted_stream *h, uint64_t index)
 {
     return group_of(h) != NULL &&
@@ -150,7 +149,7 @@ void erasure_on_report(struct hosted_stream *h, slice report)
 
 /* ---- rounds ---- */
 
-static void begin_step(struct erasure *e, enum step step, uint64_t goal)
+static void begin_erase_cleanup_step(struct erasure *e, enum step step, uint64_t goal)
 {
     e->step = step;
     e->goal = goal;
@@ -186,22 +185,23 @@ static bool advance(struct hosted_stream *h, int64_t now)
             return false;
         e->running = e->wanted;
         e->began = now;
-        begin_step(e, is_plain ? STEP_REPLICATE : STEP_JOURNAL, 0);
+        begin_erase_cleanup_step(e, is_plain ? STEP_REPLICATE : STEP_JOURNAL, 0);
         return true;
     case STEP_REPLICATE:
         if (now - e->began < SILENCE_NS && is_erase_waiting_for_follower(h, e->running.index, false))
             return false;
-        begin_step(e, STEP_COMPACT, e->running.index);
+        begin_erase_cleanup_step(e, STEP_COMPACT, e->running.index);
         return true;
     case STEP_COMPACT:
         if (!ensure_log_compacted(h, now))
             return false;
-        begin_step(e, STEP_COMPACT_BLOCK, group_of(h) != NULL ? js_group_state(group_of(h)).pindex : 0);
+        begin_erase_cleanup_step(e, STEP_COMPACT_BLOCK,
+                                 group_of(h) != NULL ? js_group_state(group_of(h)).pindex : 0);
         return true;
     case STEP_COMPACT_BLOCK:
         if (!ensure_log_compacted(h, now))
             return false;
-        begin_step(e, STEP_JOURNAL, storage_drop_segments(storage));
+        begin_erase_cleanup_step(e, STEP_JOURNAL, storage_drop_journal_segments(storage));
         return true;
     case STEP_JOURNAL:
         if (!storage_segments_are_dropped(storage, e->goal))

@@ -1,7 +1,7 @@
 /* erasure.h: delays the reply to an erase until the message's bytes have left the disks.
  *
  * The store overwrites the record itself. The Raft log and the journal have copies, which a *round* removes:
- * it compacts the log, and then drops the journal's segments. All erases that precede a round share it.
+ * it compacts the log, and then drops the journal segments. All erases that precede a round share it.
  *
  * Each replica runs its own rounds. A follower reports the log index of its last erase to the leader, on the
  * subject of ReadIndex requests: its ID and the index, eight bytes each. The leader replies to the client

@@ -63,7 +63,7 @@ bool replica_may_lead(void *ctx)
            !lacks_backup(ctx) && !replica_awaits_founder(ctx);
 }
 
-/* Notes that a leader has served the stream. If that leader is another server, the stream exists
+/* Records that a leader has served the stream. If that leader is another server, the stream exists
  * independently of this server's backup, so it must not go offline as an interrupted restore. */
 void replica_note_served(struct replica *r)
 {

@@ -319,7 +319,6 @@ const char *js_restore_dir(const struct js_restore *r)
     return r->unpacker.place;
 }
 
-/* Removes the files of a failed restore that are already in the stream's directory. */
 static void remove_files_from_stream_dir(const struct js_restore *r)
 {
     const enum store_rc rc = files_remove_tree(r->unpacker.host.disk, r->unpacker.place);

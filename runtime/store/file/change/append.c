@@ -3,7 +3,6 @@
 
 #include "store/msg_ttl.h"
 
-/* Marks the skipped sequences first..last as deleted, unless the block has no messages. */
 static void delete_gap(struct block *b, uint64_t first, uint64_t last)
 {
     if (b->msgs > 0)

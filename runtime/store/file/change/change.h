@@ -168,7 +168,7 @@ uint64_t fs_repair_unreadable_below(const struct file_store *, uint64_t below);
 /* Recounts the store if the subject index has more messages than the store. That happens after the removal of
  * a block that could not be read. */
 enum store_rc fs_repair_check_subjects(struct file_store *);
-/* Finds the first range of messages at or above `from` that the store counts. Returns its block, or NULL. */
+/* Finds the first range of live messages at or above `from`. Returns the range's block, or NULL. */
 struct block *fs_find_next_live_range(const struct file_store *, uint64_t from, struct store_range *range);
 
 /* ---- repair_insert.c ---- */

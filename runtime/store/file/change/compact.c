@@ -134,8 +134,7 @@ enum store_rc block_compact_empty(struct block *b)
 /* ---- by a job ---- */
 
 struct compaction {
-    /* It must be the first member. Between the two passes, job.learned gets the block's set of live
-     * messages. */
+    /* This must be the first member. Between the passes, job.learned gets the block's live messages. */
     struct block_job job;
     bool second_pass;
     struct byte_buf plain;

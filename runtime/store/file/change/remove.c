@@ -125,8 +125,7 @@ enum store_rc fs_drop_if_useless(struct file_store *fs, struct block *b)
     return rc == STORE_OK && !needed ? discard_block(fs, b) : rc;
 }
 
-/* Returns true if the block stays open for appends after its last message was removed. A work queue whose
- * consumers keep up becomes empty after every message. */
+/* A work queue whose consumers keep up is empty after every message, so its block stays open for appends. */
 static bool should_keep_emptied_block(const struct block *b)
 {
     return is_last(b) && b->raw <= KEPT_EMPTY_MAX && b->fs->failure == STORE_OK;
@@ -498,7 +497,7 @@ enum store_rc store_overwrite_removed_message(struct store *s, uint64_t seq)
     enum store_rc rc = files_rc(disk_sync_dir(fs->host.disk, fs->msgs));
     const size_t i = block_position(fs, seq);
     fs_drop_index(fs);
-    fs_changed(fs); /* The watermark also waits for the unlink of a block that the reload has dropped. */
+    fs_changed(fs); /* The durable watermark must also cover the unlinks of the reload. */
     if (rc != STORE_OK || i == fs->block_count || fs->blocks[i]->base > seq)
         return rc;
     struct block *b = fs->blocks[i];

@@ -41,7 +41,7 @@ bool places_add(struct places *, uint64_t seq, uint64_t at);
 void places_drop_signatures(struct places *);
 /* Returns a sequence before which the block has no message at or after `ts`, or 0 if the windows have no
  * timestamps. */
-uint64_t places_seq_from_time(const struct places *, int64_t ts);
+uint64_t places_min_seq_at_time(const struct places *, int64_t ts);
 uint64_t place_seq(const struct places *, size_t i);
 /* Returns the index of the window that would hold the sequence. It is 0 for a sequence before the first
  * window. */

@@ -184,7 +184,7 @@ size_t place_of(const struct places *p, uint64_t seq)
     return lo;
 }
 
-uint64_t places_seq_from_time(const struct places *p, int64_t ts)
+uint64_t places_min_seq_at_time(const struct places *p, int64_t ts)
 {
     const int64_t *latest = (const void *)p->latest.ptr;
     if (p->latest.len == 0)

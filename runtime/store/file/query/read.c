@@ -198,7 +198,7 @@ static enum store_rc bisect_time(struct block *b, int64_t ts, uint64_t *from)
     if (!block_open_summary(b)) {
         struct image *first;
         const enum store_rc rc = b->places.known ? STORE_OK : block_part(b, b->first, &first);
-        const uint64_t window = b->damaged ? 0 : places_seq_from_time(&b->places, ts);
+        const uint64_t window = b->damaged ? 0 : places_min_seq_at_time(&b->places, ts);
         *from = window > *from ? window : *from;
         return rc;
     }

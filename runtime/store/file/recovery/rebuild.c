@@ -188,9 +188,8 @@ static enum salvage_rc next_record(struct salvage *s, const struct block *b, str
     return SALVAGE_DAMAGE;
 }
 
-/* Returns whether the records from the hole on were stored within one second, and so may stem from a single
- * write. `s` is positioned after the hole. */
-static bool may_hole_and_rest_be_one_write(const struct damage *hole, struct salvage s)
+/* Records that were stored within one second may stem from one write. `s` is positioned after the hole. */
+static bool may_hole_be_torn_last_write(const struct damage *hole, struct salvage s)
 {
     struct record r;
     struct damage d;
@@ -216,7 +215,7 @@ static bool ends_at_hole(const struct rebuild *rb, const struct block *b, const 
     return !fs->repair.has_peers && !b->compressed &&
            inventory_may_be_unsynced(fs, b->index, d->at, b->last > rb->floor ? b->last : rb->floor) &&
            (fs->is_copy || (fs->sync != STORE_SYNC_INTERVAL && storage_follows_crash(fs->host.port) &&
-                            may_hole_and_rest_be_one_write(d, *rest)));
+                            may_hole_be_torn_last_write(d, *rest)));
 }
 
 /* One pass over a block: check, count, collect subjects and tombstones, find damage. */

@@ -1,10 +1,10 @@
-/* After a crash: bytes that were acknowledged through the journal go into the blocks.
+/* After a crash, writes the bytes that were acknowledged through the journal into the blocks.
  *
- * An entry is an extent of whole records. It is written unless the block has other records there. Where it
- * has other sound records, then somebody else (the Go server) has written the stream since: those are the
- * truth now, and the journal's are given up. An entry that begins inside a sound record or behind the end, or
- * is for a block that is compressed by now, is older than the block: what voided it was lost to damage of the
- * journal. It is passed over. */
+ * A journal entry is an extent of whole records. If the block has other intact records in its place, the Go
+ * server has written the stream since. Those records then stay, and the journal's are dropped.
+ *
+ * An entry is skipped if it begins inside an intact record or after the block's end, or if the block is now
+ * compressed. Such an entry is older than the block, and journal damage has destroyed its cancellation. */
 #include "store/file/recovery/recovery.h"
 
 #include "base/array.h"
@@ -105,7 +105,6 @@ static bool contradicts(const struct replay *rp, const uint8_t *extent, size_t l
     return false;
 }
 
-/* Records that the block now contains the extent's records. */
 static int record_replayed_extent(struct replay *rp, const uint8_t *extent, size_t len, uint64_t offset)
 {
     struct record r;
@@ -138,7 +137,7 @@ static int put_bytes(struct replay *rp, struct block *b, struct disk_file *f, co
         rc = written < 0 ? (int)written : 0;
         rp->bytes += len - at;
         if (rc == 0 &&
-            at < len) /* After a kill the block has most extents, and is not read again for them. */
+            at < len) /* After a kill most extents are in the block already, and are not read again. */
             rc = record_replayed_extent(rp, extent + at, len - at, e->offset + at);
     }
     free(extent);

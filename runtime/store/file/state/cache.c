@@ -142,7 +142,7 @@ void image_buf_release(struct image_buf *b)
 }
 
 /* Large buffers are kept for the next blocks, because mapping 8 MiB again costs more than filling it. The
- * largest ones stay, and at least one, because they can stand in for the others. */
+ * cache keeps at least one, and prefers the largest, which can serve any block. */
 void image_buf_recycle(struct store_cache *c, struct image_buf *b)
 {
     if (b->refs > 1 || b->cap < SPARE_MIN || b->cap > (size_t)2 * STORE_BLOCK_MAX || !memory_is_ample(c)) {

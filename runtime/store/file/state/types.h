@@ -53,7 +53,7 @@ struct image_buf {
     unsigned refs;
     bool mapped; /* The bytes are a memory mapping, and not from the heap. */
     struct image_buf *next_spare;
-    unsigned spared; /* The count of store_cache_rest calls when the buffer became unused. */
+    unsigned spared; /* The number of store_cache_rest calls before the buffer became unused. */
 };
 
 /* A block's plain content in memory, or a part of it: the last block's bytes from `base` on, or a window
@@ -389,7 +389,7 @@ struct file_store {
     uint64_t counted; /* `written` at the last storage_count_requests */
     uint64_t durable;
     uint64_t durable_seq;
-    uint64_t kept_seq; /* The last message of the jobs that have succeeded since `durable` has moved, or 0. */
+    uint64_t kept_seq; /* The last sequence that jobs have written since `durable` last moved, or 0. */
     /* The mark up to which commits have completed. `durable` equals it, but stays below the mark of the first
      * of `erases`. */
     uint64_t committed;
@@ -429,7 +429,7 @@ struct file_store {
     bool closed;
     bool hidden;             /* The store's directory was renamed, and is being removed. */
     bool index_stale;        /* something changed since index.db was written */
-    struct seqset unrenewed; /* blocks with a failed fsync that a start had no room to copy */
+    struct seqset unrenewed; /* Blocks whose fsync has failed, and that the start had no room to copy. */
     bool lacks_marker;       /* doubt_mark has warned */
     bool index_on_disk;      /* there may be an index.db */
     /* The hash of the decrypted index.db that was read at the opening, or 0 if that file may be gone. */

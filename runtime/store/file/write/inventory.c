@@ -55,7 +55,6 @@ static struct listed_block describe_block(const struct block *b, const struct li
     return e;
 }
 
-/* Collects the numbers of the block files whose unlink no job has taken yet. */
 static void find_awaiting_unlink(const struct file_store *fs, struct seqset *numbers)
 {
     for (size_t i = 0; i < fs->unlink_count; i++) {

@@ -115,8 +115,8 @@ static size_t begin_tail(struct store_cache *c, struct block *b, size_t n)
     return n > TAIL_IMAGE_CAPACITY || !cache_affords(c, TAIL_IMAGE_CAPACITY) ? n : TAIL_IMAGE_CAPACITY;
 }
 
-/* Returns the initial buffer size for the block after `sealed`, whose first write has `n` bytes. A busy
- * stream would otherwise copy that buffer at each doubling. */
+/* Starts large after a large block, or a busy stream would copy the buffer at each doubling. `sealed` is the
+ * previous block, and `n` the size of the first write. */
 static size_t initial_buffer_size_of_next_block(const struct block *sealed, size_t n)
 {
     const struct image *m = sealed->image;

@@ -20,7 +20,7 @@ static enum store_rc replace_block_by_copy(struct file_store *fs, uint32_t block
     return rc == STORE_NOT_FOUND || files_full(rc) ? STORE_OK : rc;
 }
 
-void doubt_recopy_blocks_with_failed_fsync(struct file_store *fs)
+void fs_copy_blocks_with_failed_fsync(struct file_store *fs)
 {
     while (fs->unrenewed.count > 0 && !fs_is_busy(fs) && storage_has_room(storage_of(fs->host.port), 1)) {
         uint64_t block = seqset_min(&fs->unrenewed);

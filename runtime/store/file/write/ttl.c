@@ -84,7 +84,8 @@ static enum store_rc read_ttls(struct file_store *fs, uint64_t *stamp)
     enum store_rc rc = files_read(fs->host.disk, path, 1ULL << 32, &b);
     if (rc == STORE_NOT_FOUND || rc == STORE_OK) {
         struct side_reader r;
-        (void)index_unseal(&fs->keys, &b); /* An unreadable file is emptied, and so counts as damaged. */
+        (void)index_file_decrypt(&fs->keys,
+                                 &b); /* An unreadable file is emptied, and so counts as damaged. */
         enum side_fault f = rc == STORE_OK ? side_open(&r, buf_view(&b)) : SIDE_SHORT;
         bool present = rc == STORE_OK;
         int64_t expires;

@@ -125,7 +125,7 @@ enum store_rc fs_renew_block(struct file_store *, uint32_t number, uint64_t size
  * flight. */
 enum store_rc fs_renew_suspects(struct file_store *);
 /* Copies the blocks that the start could not copy, if the disk has room now. */
-void doubt_recopy_blocks_with_failed_fsync(struct file_store *);
+void fs_copy_blocks_with_failed_fsync(struct file_store *);
 /* Waits until the store has no job in flight. */
 enum store_rc fs_wait_idle(struct file_store *);
 /* Rolls back an operation that has failed halfway. As after a failed write, all changes that are not durable
@@ -214,7 +214,6 @@ void inventory_note_direct(const struct block *, uint64_t at);
 void inventory_submit(struct file_store *);
 /* Allows another write after a failure. Returns true if changes wait for the next commit. */
 bool inventory_maintain(struct file_store *);
-/* Returns whether blocks.db has unwritten changes, even if they cannot be written now. */
 bool inventory_has_unwritten_changes(const struct file_store *);
 /* Updates blocks.db so that it no longer requires the blocks that have left the store, or the sizes of those
  * with `shrinks` set. The upkeep job must not be in flight before the call. If this call starts that job, the
@@ -271,8 +270,7 @@ enum store_rc fs_write_index(struct file_store *);
 /* Encodes the bytes that fs_write_index would write. There are none if the file is current, or if the store
  * had to be reloaded. */
 enum store_rc fs_encode_index(struct file_store *, struct byte_buf *out);
-/* Returns true if the server stops, and the closing store may leave its fsyncs to the storage
- * (store/storage_stop.h). Returns false on a full disk, where the journal may fail. */
+/* True while the server stops (store/storage_stop.h), except on a full disk, where the journal may fail. */
 bool fs_may_defer_fsyncs_to_server_stop(const struct file_store *);
 /* Replaces a file in msgs/ for a store that closes. The file is durable when the server has stopped. */
 enum store_rc fs_write_at_close(struct file_store *, const char *name, slice bytes);

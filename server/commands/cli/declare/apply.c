@@ -120,14 +120,16 @@ static void send_config(const struct item *item)
         return;
     }
     if (creates)
-        api_check(
-            put_stream(item, "CREATE", stream_config_for_creation(stream_config_before_seal(item->wanted))),
-            what);
-    /* The Go server checks the configuration as if it were not sealed, and sets the discard policy itself. */
-    if (json_get_bool(item->wanted, "sealed") && !json_get_bool(item->info, "config.sealed"))
-        api_check(put_stream(item, "UPDATE",
-                             json_set(stream_config_before_seal(item->wanted), "sealed", SLICE_LIT("true"))),
+        api_check(put_stream(item, "CREATE",
+                             stream_config_for_creation(stream_config_before_sealing(item->wanted))),
                   what);
+    /* The Go server validates the configuration as an unsealed stream's, and sets the discard policy itself.
+     */
+    if (json_get_bool(item->wanted, "sealed") && !json_get_bool(item->info, "config.sealed"))
+        api_check(
+            put_stream(item, "UPDATE",
+                       json_set(stream_config_before_sealing(item->wanted), "sealed", SLICE_LIT("true"))),
+            what);
     else if (!creates)
         api_check(put_stream(item, "UPDATE", item->wanted), what);
     if (copies_promotion_needs_republish(json_get(item->info, "config"), item->wanted))

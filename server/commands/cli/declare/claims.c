@@ -34,7 +34,7 @@ int64_t min_messages_needed_by_consumers(slice consumers, slice filters)
         const struct claim c = {.filters = subjects_filters_of(json_get(w.value, "config")),
                                 .messages = api_sum(json_get_int(w.value, "num_pending"),
                                                     json_get_int(w.value, "num_ack_pending"))};
-        /* An ephemeral consumer may belong to a reader, which is about to leave. */
+        /* An ephemeral consumer does not count, because it may be about to go away. */
         if (c.messages > 0 && json_get(w.value, "config.durable_name").len > 0 &&
             json_item_count(subjects_outside(c.filters, filters)) == 0)
             all[count++] = c;

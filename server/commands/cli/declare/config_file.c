@@ -32,7 +32,7 @@ static slice validate_and_convert_duration(const struct codec_json_field *f, sli
 
 static slice validate_and_convert_object(const struct codec_json_table *, slice object);
 
-/* A value of the wrong type stays as it is, so that the server names the fault. */
+/* A value of the wrong type stays as it is, so that the server reports the error. */
 static slice validate_and_convert_element(const struct codec_json_field *f, slice value)
 {
     if (f->table != nullptr && value.ptr[0] == '{')
@@ -50,7 +50,7 @@ static slice validate_and_convert_value(const struct codec_json_field *f, slice 
     return json_list_end(&all);
 }
 
-/* The recursion ends with the nesting of the tables. */
+/* The nesting of the constant tables bounds the recursion. */
 static slice validate_and_convert_object(const struct codec_json_table *table, slice object)
 {
     struct json_list unknown = json_list_new();

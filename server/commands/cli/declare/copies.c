@@ -20,7 +20,7 @@ slice copies_parse_origin(slice text)
     return json_set(origin, "external.api", json_of_text(cli_format("$JS.%.*s.API", CLI_S(text))));
 }
 
-static slice origin_of_flag(const char *text, const char *prefix)
+static slice parse_origin_flag(const char *text, const char *prefix)
 {
     const bool is_whole = text[0] == '{' || slice_starts(slice_str(text), slice_str(prefix));
     return copies_parse_origin(cli_format("%s%s", is_whole ? "" : prefix, text));
@@ -31,13 +31,13 @@ slice copies_apply_mirror_and_source_flags(slice config, const char *prefix)
     slice sources = SLICE_EMPTY;
     const char *text;
     for (size_t i = 0; (text = flag_text_at("source", i)) != nullptr; i++)
-        sources = json_push(sources, origin_of_flag(text, prefix));
+        sources = json_push(sources, parse_origin_flag(text, prefix));
     if (sources.len > 0)
         config = json_set(config, "sources", sources);
     if (!flag_given("mirror"))
         return config;
     text = flag_text("mirror");
-    return json_set(config, "mirror", text[0] == '\0' ? SLICE_EMPTY : origin_of_flag(text, prefix));
+    return json_set(config, "mirror", text[0] == '\0' ? SLICE_EMPTY : parse_origin_flag(text, prefix));
 }
 
 slice copies_request_origin_api(slice source, const char *verb, slice body)
@@ -58,7 +58,7 @@ slice copies_request_origin_config(slice source)
 
 struct bucket {
     enum bucket_kind kind;
-    const char *name; /* nullptr if the stream is no bucket's */
+    const char *name; /* nullptr if the stream does not belong to a bucket */
 };
 
 static struct bucket bucket_of(slice stream)
@@ -70,7 +70,7 @@ static struct bucket bucket_of(slice stream)
 }
 
 /* Returns the name of the source's bucket, or nullptr unless both are buckets of one kind. */
-static const char *origin_bucket(struct bucket own, slice source)
+static const char *origin_bucket_name(struct bucket own, slice source)
 {
     const struct bucket origin = bucket_of(json_get_text(source, "name"));
     return own.name != nullptr && origin.kind == own.kind ? origin.name : nullptr;
@@ -110,7 +110,6 @@ static bool is_same_origin(slice a, slice b)
            slice_eq(json_get_text(a, "external.api"), json_get_text(b, "external.api"));
 }
 
-/* Returns the `src` of the first transform, or an empty slice. */
 static slice first_transform_source_subject(slice transforms)
 {
     struct json_walk w = json_walk_of(transforms);
@@ -120,7 +119,7 @@ static slice first_transform_source_subject(slice transforms)
 bool copies_mirror_has_origin_subjects(slice config)
 {
     const struct bucket own = bucket_of(json_get_text(config, "name"));
-    const char *origin = origin_bucket(own, json_get(config, "mirror"));
+    const char *origin = origin_bucket_name(own, json_get(config, "mirror"));
     return origin != nullptr && strcmp(origin, own.name) != 0 && !has_transforms(json_get(config, "mirror"));
 }
 
@@ -128,7 +127,7 @@ bool copies_mirror_has_origin_subjects(slice config)
 static slice source_with_bucket_transform(struct bucket own, slice source, bool is_mirror, slice present,
                                           copies_lookup lookup)
 {
-    const char *origin = origin_bucket(own, source);
+    const char *origin = origin_bucket_name(own, source);
     if (origin == nullptr || json_get(source, "subject_transforms").len > 0)
         return source;
     const slice any = first_transform_source_subject(transforms_to_own_bucket_subjects(own, source, "*"));
@@ -167,7 +166,7 @@ slice copies_add_bucket_transforms(const char *stream, slice before, slice confi
 
 static slice source_with_explicit_transforms(struct bucket own, slice source)
 {
-    return origin_bucket(own, source) == nullptr || has_transforms(source)
+    return origin_bucket_name(own, source) == nullptr || has_transforms(source)
                ? source
                : json_set(source, "subject_transforms", SLICE_LIT("[]"));
 }
@@ -187,7 +186,7 @@ slice copies_add_empty_transform_lists(const char *stream, slice config)
 slice copies_add_subjects_on_promotion(slice before, slice after)
 {
     const struct bucket own = bucket_of(json_get_text(before, "name"));
-    if (origin_bucket(own, json_get(before, "mirror")) == nullptr || json_get(after, "mirror").len > 0 ||
+    if (origin_bucket_name(own, json_get(before, "mirror")) == nullptr || json_get(after, "mirror").len > 0 ||
         json_item_count(json_get(after, "subjects")) > 0)
         return after;
     return json_set(after, "subjects", json_get(bucket_config(own.kind, own.name), "subjects"));

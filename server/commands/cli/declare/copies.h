@@ -18,7 +18,6 @@ slice copies_request_origin_api(slice source, const char *verb, slice body);
 
 /* Returns the configuration of a source's origin, or an empty slice if it is unknown. */
 typedef slice (*copies_lookup)(slice source);
-/* A copies_lookup that asks the server. */
 slice copies_request_origin_config(slice source);
 /* Returns `config`, which may be partial, with the transforms that the bucket's `stream` needs. An origin
  * with `subject_transforms` stays as it is. So does one that `before` has, because another transform would

@@ -120,8 +120,8 @@ static slice omit_limit_with_warning(const struct item *s, slice config, const c
     return json_set(config, limit, SLICE_EMPTY);
 }
 
-/* An update can set limits that the stream's consumers do not meet. A new stream would refuse those
- * consumers, or change them. */
+/* An update can set limits that the stream's consumers do not meet. Applying the export with those limits
+ * would refuse or change the consumers, so the limits are left out. */
 static slice omit_limits_that_consumers_exceed(const struct item *s, slice config,
                                                const struct listed *consumers)
 {
@@ -145,8 +145,8 @@ static slice omit_limits_that_consumers_exceed(const struct item *s, slice confi
                : config;
 }
 
-/* Omits a max_msg_size that is below the origin's. An update can raise the origin's limit above that of its
- * mirror or source, but a server refuses to create a mirror or source with the lower limit. */
+/* An update can raise the origin's max_msg_size above that of its mirror or source. A server refuses to
+ * create such a mirror or source, so the export leaves the limit out. */
 static slice omit_max_msg_size_below_origin(const struct item *s, slice config,
                                             const struct json_index *sizes)
 {

@@ -106,8 +106,7 @@ static slice metadata_of(const struct cfg_value *v, slice key)
 
 static slice block_of(const struct codec_json_table *, const struct cfg_value *, slice key, struct item *);
 
-/* Converts one value or list element to JSON. A mirror's or source's origin may be given as NAME or
- * NAME@DOMAIN. */
+/* Converts a value or list element to JSON. An origin may be written as NAME or NAME@DOMAIN. */
 static slice element_of(const struct codec_json_field *f, const struct cfg_value *v, slice key)
 {
     if (f->table == &stream_source_table && v->type == CFG_STRING)

@@ -325,9 +325,8 @@ static bool may_hold_sourced_messages(slice info, slice source, slice origin)
     return false;
 }
 
-/* Returns whether an earlier source of the same origin may have stored the source's messages under other
- * subjects. */
-static bool may_hold_origin_under_other_subjects(slice info, slice source, slice origin)
+/* An earlier source of the same origin may have stored the same messages under other subjects. */
+static bool may_store_origin_messages_twice(slice info, slice source, slice origin)
 {
     const slice filters = patterns_of(source, false);
     for (struct json_walk w = json_walk_of(origins_of(json_get(info, "config"))); json_next(&w);) {
@@ -355,7 +354,6 @@ static bool trims_subjects(slice config)
            !json_get_bool(config, "discard_new_per_subject");
 }
 
-/* Returns whether the stream may remove unread messages once it holds this many messages and bytes. */
 static bool may_drop_unread_messages(slice config, int64_t messages, int64_t bytes)
 {
     return overflows(config, messages, bytes) || trims_subjects(config) ||
@@ -400,7 +398,7 @@ static void add_new_source_risks(struct risks *r, const struct config_changes *c
     /* A stream that has removed copied messages would copy them again, and deliver them to its consumers a
      * second time. */
     bool again = held > 0 && (may_hold_sourced_messages(info, source, origin) ||
-                              may_hold_origin_under_other_subjects(info, source, origin));
+                              may_store_origin_messages_twice(info, source, origin));
     again = again || (replaces && json_get_int(info, "state.last_seq") > held);
     if (again)
         add_risk(r, RISK_REPEATS, "it may copy %.*s of %.*s a second time", CLI_S(amount), CLI_S(name));

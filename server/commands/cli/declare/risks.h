@@ -28,8 +28,7 @@ struct risks {
     /* The summary of the most serious risk, such as "may remove messages", or NULL. */
     const char *headline;
     struct json_list effects; /* objects with a `kind`, and a `text` that says what will happen */
-    int64_t removed; /* The sum of the messages that the effects count as removed, moved or given up, some by
-                        estimate. */
+    int64_t removed;          /* How many messages the changes remove, move or give up; partly estimated. */
 };
 
 /* `info` is the stream's, or empty for a creation. For a source that changes, this requests the infos of its
@@ -56,8 +55,7 @@ struct risks risks_of_release(slice info, slice retention);
 /* Returns whether the risks `now` have a kind that the user has not confirmed, or remove over a tenth more
  * messages, and then says so. The margin lets the prompts end while messages arrive. */
 bool risks_have_grown(const struct risks *confirmed, const struct risks *now, slice title);
-/* Returns whether these kinds of risk need a confirmation. Without a terminal only the kinds in `stops` do.
- */
+/* Without a terminal, only the kinds of risk in `stops` need a confirmation. */
 bool risks_need_confirmation(unsigned kinds, unsigned stops);
 /* Prints a warning for each effect. `title` is a text such as "stream ORDERS". */
 void risks_warn(const struct risks *, slice title);
