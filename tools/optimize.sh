@@ -33,7 +33,7 @@ declare -A loads=(
 ./build.sh build release {nats,js,cluster,fabric,mqtt}-load
 tests/certs.sh build/certs
 cmake "$dir" -DMIDGE_PROFILE=collect >/dev/null
-cmake --build "$dir" -j "$(nproc)" --target "$target" >&2
+GLIBC_TUNABLES=${GLIBC_TUNABLES-glibc.malloc.hugetlb=1} cmake --build "$dir" -j "$(($(nproc) + 1))" --target "$target" >&2
 find "$dir" -name '*.gcda' -delete
 for kind in "${!loads[@]}"; do
     flags=(--server "$program" --loops 2 --seconds 0.4)
