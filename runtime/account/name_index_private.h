@@ -20,6 +20,7 @@ struct name_index {
     size_t cap;
 };
 
+/* Initializes the index with room for `names` entries. */
 static inline void name_index_init(struct name_index *ix, size_t names, uint64_t seed)
 {
     *ix = (struct name_index){

@@ -137,6 +137,7 @@ void permissions_replies_free(struct permissions_replies *r);
 /* Are responses tracked for these permissions? */
 bool permissions_tracks_replies(const struct permissions *p);
 
+/* [any] Returns whether permissions_note_reply would record the reply subject. p may be NULL. */
 bool permissions_would_record_reply(const struct permissions *p, slice reply);
 
 /* [any, under the connection's lock] Records that the connection receives a message with this reply subject,
@@ -180,6 +181,7 @@ bool permissions_is_single_inbox_pattern(slice pattern);
     "other users share the inboxes, so a subscription there needs a literal second token: for a wider one, " \
     "allow a prefix such as \"_INBOX_name.>\" in subscribe"
 
+/* [any] Returns whether there is a deny list for subscribing. */
 bool permissions_have_subscribe_deny(const struct permissions *p);
 /* [any] Returns whether the subscribe deny list has an entry without a queue that covers more than inboxes
  * and the servers' own subjects. */

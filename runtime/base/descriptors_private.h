@@ -61,6 +61,7 @@ struct budgeted_disk {
     struct shared_sync shared;
 };
 
+/* Returns NULL for a disk without a budget. */
 struct budgeted_disk *budgeted_disk_of(struct disk *);
 
 struct lasting_file {

@@ -1,3 +1,4 @@
+/* disk_posix_private.h: what file_system_posix.c needs of disk_posix.c. Any thread. */
 #ifndef BASE_DISK_POSIX_PRIVATE_H
 #define BASE_DISK_POSIX_PRIVATE_H
 

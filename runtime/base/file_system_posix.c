@@ -1,3 +1,4 @@
+/* syncfs on Linux (file_system.h). */
 #include "base/blocking.h"
 #include "base/disk_posix_private.h"
 #include "base/file_system.h"

@@ -9,6 +9,7 @@
 
 #define HUGE_PAGE ((size_t)2 << 20)
 
+/* Returns the size of the mapping that holds `size` bytes. */
 static inline size_t huge_pages_size(size_t size)
 {
     return (size + HUGE_PAGE - 1) / HUGE_PAGE * HUGE_PAGE;

@@ -94,6 +94,7 @@ static size_t find(slice block, slice name, bool past_empty_line)
     return SIZE_MAX;
 }
 
+/* Reads the value of the header that `find` has returned. */
 static bool read_value(slice block, size_t at, slice name, slice *value)
 {
     if (at == SIZE_MAX)

@@ -38,6 +38,7 @@ enum peer_verdict peer_streams_check(struct delivery *, struct account *, const 
 
 /* Handles a peer's ASK note. `a` is the account that `words` name, or that of the leaf connection. */
 void peer_streams_on_ask_note(struct delivery *, struct delivery_peer *from, struct account *a, slice words);
+/* Handles a peer's TELL note, which has its verdict. `words` follow the verb. */
 void peer_streams_on_tell_note(struct delivery *, struct delivery_peer *from, slice words);
 
 #endif

@@ -44,6 +44,7 @@ uint64_t peers_take_message_number_from_groups(struct origin *from);
  * (fabric/link/frame.h). */
 #define PEERS_VIA "$_VIA_."
 
+/* Returns the PEERS_VIA tag of a received message, or an empty slice. */
 static inline slice peers_via_tag(const struct origin *from)
 {
     bool marked =

@@ -66,6 +66,7 @@ static inline bool receivers_may_have_deny_lists(const struct delivery *d)
     return atomic_load_explicit(&d->host->has_denials, memory_order_acquire);
 }
 
+/* Adds the receivers of a message on `subject` to the survey. */
 void receivers_survey(struct delivery *, const struct origin *, struct account *, slice subject,
                       struct survey *);
 

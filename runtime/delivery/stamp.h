@@ -22,6 +22,7 @@ static inline bool stamp_is_enabled_for_account(const struct share *s)
 /* Returns whether the subject gets the publisher's header. Inboxes and the servers' own subjects never do. */
 bool stamp_applies_to_subject(const struct share *, slice subject);
 
+/* A copy of a message with another header block. */
 struct stamped {
     struct message message;
     struct codec_out hdr;

@@ -1,3 +1,4 @@
+/* Finds the targets in a message, and applies the rules of targets_rules.c to them. */
 #include "account/grants.h"
 #include "account/reply_prefix.h"
 #include "delivery/rehearsal.h"

@@ -25,6 +25,7 @@ static const struct call_row {
              {".STREAM.RESTORE.", TARGETS_CALL_RESTORE, TYPE("stream_restore")}};
 enum { READING_CALLS = 3 }; /* the number of rows at the start of the table that are gets and pulls */
 
+/* Returns the table's row for the API request with whose name the text begins, or NULL. */
 static const struct call_row *find_request_row(slice text, bool with_gets)
 {
     if (!with_gets && !slice_starts(text, SLICE_LIT(".STREAM.")) &&
@@ -184,6 +185,7 @@ bool targets_allow_request(struct targets_check *c, const struct message *m)
     return allowed;
 }
 
+/* Returns whether `holds` is true of PREFIX + `call`, for one of the request's prefixes. */
 static bool is_permitted_under_any_api_prefix(const struct targets_check *c,
                                               const struct targets_call *request, slice call,
                                               bool (*holds)(const struct permissions *, slice pattern))

@@ -1,3 +1,4 @@
+/* The rules for one target: what the server may publish, deliver and read for a user. */
 #include "account/mapping.h"
 #include "account/reply_prefix.h"
 #include "base/log.h"

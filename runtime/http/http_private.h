@@ -1,3 +1,4 @@
+/* http_private.h: the state of one HTTP client, which the files of runtime/http share. */
 #ifndef HTTP_HTTP_PRIVATE_H
 #define HTTP_HTTP_PRIVATE_H
 

@@ -1,3 +1,4 @@
+/* Writes HTTP responses. */
 #include "base/duration.h"
 #include "base/time_text.h"
 #include "http/http_private.h"

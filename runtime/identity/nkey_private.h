@@ -1,3 +1,4 @@
+/* nkey_private.h: the parts of nkey.c that xwing.c shares. Private to this directory. */
 #ifndef IDENTITY_NKEY_PRIVATE_H
 #define IDENTITY_NKEY_PRIVATE_H
 

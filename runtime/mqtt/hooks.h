@@ -45,7 +45,7 @@ enum { MQTT_NAME_HASH = 8, MQTT_BRIDGE_NAME = 2 * MQTT_NAME_HASH /* bytes */ };
 
 /* A publisher's request for a stream's PubAck (mqtt/delivery/capture_request.h). */
 struct mqtt_capture {
-    slice reply;
+    slice reply; /* the subject for the stream's PubAck */
     bool is_repeat;
     bool is_beyond_leaf; /* The publisher's JetStream is beyond a leaf connection. */
     bool was_taken;      /* output: a stream of this server has got the message */

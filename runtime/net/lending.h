@@ -28,6 +28,7 @@ enum { LENDING_TICK_MS = 2 };
     INT64_C(200000) /* Longer turns gain more from running beside the connection loop. \
                      */
 
+/* The state of a connection loop that runs workers' turns. Set the first two fields, and zero the rest. */
 struct borrower {
     struct wakeup *wakeup;
     /* Runs the connection loop on the calling thread until `is_back` is set, or the loop has ended. */
@@ -36,6 +37,7 @@ struct borrower {
     bool has_stand_in;   /* a worker's thread runs this loop; guarded by the lender's lock */
 };
 
+/* The state of a worker whose turns a connection loop may run. */
 struct lender {
     struct wakeup *wakeup;
     /* Runs one turn of the worker on the calling thread. Returns in how many ms the loop needs its own
@@ -64,6 +66,7 @@ bool lender_should_lend(const struct lender *, int64_t now);
  * (-1: never), a borrowed turn has asked for this thread, or lending no longer pays. */
 void lender_wait_while_lending(struct lender *, int epoll_fd, int timeout_ms);
 
+/* [any] Returns whether borrowing is likely to succeed. */
 static inline bool lender_is_likely_borrowable(const struct lender *l)
 {
     return atomic_load_explicit(&l->is_open, memory_order_relaxed);

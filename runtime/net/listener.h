@@ -21,6 +21,7 @@ struct net_listener_handler {
     bool vital; /* It goes on accepting after clients have taken their share of the descriptors. */
 };
 
+/* A filter that decides whether a new connection is passed to the `accepted` callback. */
 struct net_guard {
     /* [the loop that is to own the pipe] Returns false to refuse the peer: the listener then writes `*reply`
      * and closes the pipe. If this field is NULL, all peers are admitted. */

@@ -9,6 +9,7 @@
 #define LONG_EXTENT ((size_t)16 << 10)
 #define NEXT_EXTENT ((size_t)64 << 10) /* The least capacity of the extent that follows a long extent. */
 
+/* Returns the last extent of the block, or NULL. */
 static struct log_extent *find(const struct log_extents *r, uint32_t block)
 {
     for (size_t i = r->count; i-- > 0;) {

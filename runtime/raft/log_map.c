@@ -56,6 +56,7 @@ void raft_map_truncate(struct raft_map *m, uint64_t last)
         m->range_count--;
 }
 
+/* Returns the position of the range of equal terms that contains the entry `index`. */
 static size_t term_range_containing_index(const struct raft_map *m, uint64_t index)
 {
     size_t lo = 0, hi = m->range_count;

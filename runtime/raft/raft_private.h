@@ -319,6 +319,7 @@ bool raft_streaming(const struct raft *r);
 enum raft_rc raft_propose(struct raft *r, uint64_t term, const struct raft_entry *entries, size_t count,
                           uint64_t *index);
 size_t raft_batches(const struct raft_entry *entries, size_t count);
+/* Returns the leader's append message that adds `entries` at the end of its log. */
 struct raft_msg raft_make_next_append_message(const struct raft *r, const struct raft_entry *entries,
                                               size_t count);
 uint64_t raft_append_own(struct raft *r, const struct raft_entry *entries, size_t count);

@@ -20,6 +20,7 @@ static bool may_use_huge_pages(const struct appender *a, size_t cap)
            (int64_t)huge_pages_size(cap) <= memory_budget_share(a->memory, HUGE_DIVISOR, INT64_MAX);
 }
 
+/* Frees the buffer, and takes the given one instead, which may be NULL. */
 static void replace_buffer(struct appender *a, uint8_t *pages, size_t cap, bool is_huge)
 {
     if (a->is_huge)

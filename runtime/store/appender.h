@@ -22,7 +22,7 @@ struct appender {
     bool failed;     /* An allocation has failed since the last flush. */
     uint8_t *pages;  /* The buffer, which begins with the page that contains offset `size`. */
     size_t cap;
-    bool is_huge;
+    bool is_huge; /* The buffer lies on huge pages. */
     /* The budget that counts the buffer, or NULL. The owner sets it while there is no buffer. */
     struct memory_budget *memory;
 };

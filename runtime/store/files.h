@@ -84,6 +84,7 @@ struct files_list {
 };
 enum store_rc files_list_dir(struct disk *, const char *dir, struct files_list *);
 void files_free_list(struct files_list *);
+/* The type of a local list that is freed at the end of its scope. */
 #define SCOPED_FILES [[gnu::cleanup(files_free_list)]] struct files_list
 
 #endif

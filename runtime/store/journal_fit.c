@@ -78,6 +78,7 @@ int fit_stat(struct fit *f, slice dir, const char *name, struct disk_stat *out)
 
 /* ---- the index ---- */
 
+/* Returns the path's record, which it adds if need be. */
 static struct fit_path *add_path(struct fit *f, slice path)
 {
     struct fit_path *p = table_get(&f->paths, path);

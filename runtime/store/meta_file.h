@@ -52,6 +52,7 @@ enum meta_fault meta_read(struct disk *, const char *dir, const struct hash_key 
  * document may then write it again. */
 bool meta_lacks_only_document(enum meta_fault, struct meta_file *);
 void meta_free(struct meta_file *);
+/* The type of a local file that is freed at the end of its scope. */
 #define SCOPED_META [[gnu::cleanup(meta_free)]] struct meta_file
 
 /* Write the document, sealed under `key` when that is not NULL. */

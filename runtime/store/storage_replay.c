@@ -32,6 +32,7 @@ struct replay {
     struct named *next;   /* The next item of `changed` to sync. */
 };
 
+/* Returns the path's item, which it adds if need be. */
 static struct named *find_or_add_path(struct table *t, slice path)
 {
     struct named *n = table_get(t, path);

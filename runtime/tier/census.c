@@ -52,6 +52,7 @@ void census_sweep(struct tier *t, bool all)
     }
 }
 
+/* Returns the cached counts for a filter, and creates them if need be. */
 static struct census *census_of(struct tier *t, slice filter)
 {
     struct census *c = t->censuses;

@@ -439,6 +439,7 @@ bool tier_awaits_eviction(struct tier *, uint64_t from);
 /* Returns whether a local read has skipped a message of this range that only the bucket may have. Sets
  * tier.stalled. */
 bool tier_has_local_read_missed_message(struct tier *, struct store_range);
+/* Returns a segment for which tier_must_wait_for_lost_object holds, or NULL. */
 const struct tier_segment *tier_find_awaited_lost_segment(struct tier *);
 /* Returns the text that explains why the stream waits for this segment. It is valid until the next call. */
 const char *tier_describe_lost_segment_wait(struct tier *, const struct tier_segment *);

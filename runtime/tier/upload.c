@@ -33,6 +33,7 @@ enum upload_stage { GATHERING, ENCODING, ANNOUNCING, PUTTING, RECORDING };
 
 struct upload {
     struct tier_job job;
+    /* The next upload of the same wave, or NULL. */
     struct upload *after;
     unsigned more; /* The number of segments that may follow this upload in its wave. */
     enum upload_stage stage;
@@ -72,6 +73,7 @@ static void upload_free(struct tier *t, struct upload *u)
     free(u);
 }
 
+/* Abandons the upload `u`, which may be NULL, and all later uploads of its wave. */
 static void abandon_from(struct tier *t, struct upload *u)
 {
     struct upload **link = &t->leading.upload, *before = NULL;

@@ -8,6 +8,7 @@
 #include "websocket/site.h"
 #include "websocket/websocket.h"
 
+/* The most bytes of a request's head. */
 #define WEBSOCKET_HEAD_MAX 65536
 
 enum websocket_path {

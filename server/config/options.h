@@ -321,6 +321,7 @@ struct opt_gateway {
 /* ---- the whole --------------------------------------------------------------------------------------------
  */
 
+/* A place in the file where midge is stricter than the Go server or an earlier release. */
 struct opt_notice {
     slice text;
     struct opt_notice *next;
@@ -493,6 +494,7 @@ const char *options_safe_default(const struct options *o, size_t i, bool *on);
 /* Returns the latest value of `safe_defaults`, or NULL if the options have it. */
 const char *options_newer_safe_defaults(const struct options *o);
 
+/* Returns the address of `prof_port`, as a text with a NUL after it. */
 slice options_prof_host(const struct options *o);
 /* Returns whether the TLS block `own` (or NULL) demands a certificate or pinned key, while WebSocket does
  * not. */

@@ -16,6 +16,7 @@ void opt_read_imports(struct opt_reader *r, const struct cfg_value *v, struct ac
  * reported before. As in the Go server, errors are reported at the value `at`. */
 void opt_check_sharing(struct opt_reader *r, const struct cfg_value *at);
 
+/* Reads `stamp_publisher`, which is a subject or a list of them. */
 bool opt_read_stamp_subjects(struct opt_reader *r, const struct cfg_value *v, struct stamped_subjects *out);
 
 /* Reads the map `v` of the account into *out and *count, leaving out invalid mappings. Returns false if `v`

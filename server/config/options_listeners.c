@@ -122,6 +122,7 @@ static slice server_user_with_blank_password(const struct options *o)
                : SLICE_EMPTY;
 }
 
+/* Returns a user of the listener whose password is written and empty, or an empty slice. */
 static slice user_with_blank_password(const struct options *o, enum kind kind)
 {
     const struct opt_listener *own = kind == MQTT ? &o->mqtt.l : &o->websocket.l;

@@ -1,3 +1,4 @@
+/* The block jetstream.tier. */
 #include "server/config/options_jetstream_private.h"
 #include "server/config/options_tier.h"
 

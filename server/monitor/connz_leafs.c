@@ -38,6 +38,7 @@ static void add_subjects(struct client_view *v, const struct leaf_view *l, uint8
     }
 }
 
+/* Returns a client view that describes a leaf node connection. The caller owns it. */
 static struct client_view *view_of(const struct connz *z, const struct leaf_view *l)
 {
     const struct connz_options *o = &z->options;

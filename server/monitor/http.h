@@ -29,7 +29,7 @@ struct http_request {
     slice authorization; /* the value of that header; empty: none */
     slice origin, host;  /* likewise */
     bool on_loopback;    /* The peer has a loopback address. */
-    bool is_secure;
+    bool is_secure;      /* The request has come over TLS. */
     bool by_browser;  /* The request has a header that every browser sends, and that a page cannot remove. */
     bool forwarded;   /* The request has a header that proxies add. */
     bool head;        /* the method is HEAD, so no body is sent */
@@ -57,6 +57,7 @@ struct http_config {
     void *ctx;
 };
 
+/* Creates a server with a copy of `config`. */
 struct http_server *http_server_new(const struct http_config *config);
 /* [first loop] Starts listening, and stores the bound address in *bound. Returns 0 or -errno. */
 int http_server_listen(struct http_server *s, const struct env_addr *addr, struct env_addr *bound);

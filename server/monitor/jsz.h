@@ -58,6 +58,7 @@ struct jsz {
     uint64_t unserved;
 };
 
+/* Creates the state for a request, with a copy of the options. */
 struct jsz *jsz_new(struct view_request *a, const struct jsz_options *which);
 /* [the request's home loop] Collects what the options select, and then calls `done` on some loop. The server
  * must have JetStream. */

@@ -39,6 +39,7 @@ enum {
 
 /* ---- numbers ---- */
 
+/* Returns the id of an address. Sets *is_new if the address had none before. */
 static uint32_t id_of_address(struct table *numbers, uint64_t address, bool *is_new)
 {
     struct number *n = table_get(numbers, slice_make(&address, sizeof address));

@@ -24,6 +24,7 @@ struct profile_kind {
 
 struct profile;
 
+/* Starts a profile, in the text format if `text` is set. */
 struct profile *profile_new(const struct profile_kind *kind, bool text);
 /* Adds a sample with kind->value_count values. The innermost frame comes first, and the others are return
  * addresses. */

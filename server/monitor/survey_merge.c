@@ -42,6 +42,7 @@ struct evidence {
     bool by_leader;
 };
 
+/* What the leader of one stream has reported about the dead letters of consumers. */
 struct letter_count {
     struct letter_count *next;
     slice account;

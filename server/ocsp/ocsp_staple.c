@@ -185,7 +185,7 @@ static bool save_response(struct staple_watch *w, slice answer)
 
 struct candidate {
     const struct staple_watch *watch;
-    struct ocsp_response response;
+    struct ocsp_response response; /* the result */
 };
 
 static bool can_be_stapled(void *ctx, slice der, char why[HTTP_ERROR_MAX])

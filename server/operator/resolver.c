@@ -405,6 +405,7 @@ uint8_t *resolver_delete_request_of(const struct resolver *r, slice account, siz
     return NULL;
 }
 
+/* Returns the account whose file has this name and suffix, or an empty slice. */
 static slice account_of_file(const char *name, bool is_dir, const char *suffix)
 {
     const char *dot = strchr(name, '.');

@@ -78,6 +78,7 @@ int64_t address_limit(void)
     return (int64_t)(space == 0 || (data != 0 && data < space) ? data : space);
 }
 
+/* Sets the numbers of pages that count toward each limit. Returns false if the kernel does not tell them. */
 static bool read_mapped_pages(int64_t pages[LIMITS])
 {
     char text[160] = "";

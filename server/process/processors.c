@@ -156,6 +156,7 @@ static double cgroup_v2_memory_limit(const char *folder)
     return high < max ? high : max;
 }
 
+/* Returns the number of bytes that follows `key` in memory.stat, or NO_LIMIT. */
 static double memory_statistic(const char *folder, const char *key)
 {
     char path[PATH_SIZE], line[128];

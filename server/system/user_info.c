@@ -125,6 +125,7 @@ static void pass_to_peer(struct delivery *d, struct account *system, const struc
     event_send(d, system, m->subject, &body);
 }
 
+/* Takes the text up to the next blank off `rest`. */
 static slice next_word(slice *rest)
 {
     const uint8_t *blank = memchr(slice_ptr(*rest), ' ', rest->len);

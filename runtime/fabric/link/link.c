@@ -1,3 +1,4 @@
+/* Creates and closes a link, and logs for it. */
 #include "fabric/link/link_private.h"
 
 #include "delivery/receivers.h"

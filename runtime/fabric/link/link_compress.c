@@ -1,3 +1,4 @@
+/* Negotiates a link's compression, and chooses its level. */
 #include "fabric/link/link_private.h"
 
 #include "fabric/link/s2_layer_private.h"

@@ -1,3 +1,4 @@
+/* Sends and receives notes, the extra protocol lines between midge servers (link.h). */
 #include "fabric/link/link_private.h"
 
 #include "delivery/peer_streams.h"

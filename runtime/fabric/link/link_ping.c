@@ -1,3 +1,4 @@
+/* Sends PINGs, measures the round trip, and closes a link whose peer no longer replies. */
 #include "fabric/link/link_private.h"
 
 #include "base/duration.h"

@@ -36,6 +36,7 @@ void link_free_incomplete_message(struct link *l);
 
 /* ---- link_note.c ---- */
 
+/* Returns whether `in` begins with a line that may be a note, and whose end has not arrived. */
 bool link_is_partial_note(slice in);
 /* Handles a +OK line, which may carry a note from a midge server. */
 void link_on_ok(struct link *l, slice line);

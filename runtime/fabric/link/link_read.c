@@ -1,3 +1,4 @@
+/* Parses what the peer sends, and passes it to the link's kind. */
 #include "fabric/link/link_private.h"
 
 #include "base/must.h"

@@ -1,3 +1,4 @@
+/* Writes messages to the peer. */
 #include "fabric/link/link_private.h"
 
 #include "delivery/train.h"

@@ -1,3 +1,4 @@
+/* Starts TLS on a link, and checks that the peer's certificate is trusted and pinned. */
 #include "fabric/link/link_private.h"
 
 #include "net/tls_dial.h"

@@ -1,3 +1,4 @@
+/* Trains of messages (delivery/train.h) that arrive from another server. */
 #include "fabric/link/link_private.h"
 
 #include "account/permissions.h"

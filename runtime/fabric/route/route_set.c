@@ -1,3 +1,4 @@
+/* The cluster's name, the set of connected routes, and the client URLs that they bring. */
 #include "fabric/route/route.h"
 
 #include "base/must.h"

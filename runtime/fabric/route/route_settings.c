@@ -1,3 +1,4 @@
+/* Applies a reload to the routes: the fabric_set functions of fabric.h. */
 #include "fabric/route/route.h"
 
 #include "base/must.h"

@@ -19,7 +19,7 @@ struct change {
     const char *action;
     slice account, stream, consumer, requester;
     char detail[64];
-    slice filter;
+    slice filter; /* the filter of a purge */
 };
 
 static void put_text(struct codec_out *out, const char *before, slice text)

@@ -125,6 +125,7 @@ static slice checked_before(const struct request *r)
     return r->from->from != FROM_CLIENT ? import_checked(r->from, r->m) : SLICE_EMPTY;
 }
 
+/* Returns what request_guard.c has parsed from this request, or NULL. */
 static const struct targets_reading *parsed_request_of(const struct request *r)
 {
     const struct targets_referral *checked = r->delivery->referral;

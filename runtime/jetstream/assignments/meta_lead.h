@@ -40,6 +40,7 @@ struct meta_lead_options {
     struct meta_sink follow; /* receives the changes of the private table; may be zeroed */
 };
 
+/* Creates the engine with a copy of the table. */
 struct meta_lead *meta_lead_new(const struct meta_lead_options *);
 /* Frees the engine, which may be NULL. */
 void meta_lead_free(struct meta_lead *);

@@ -13,10 +13,10 @@ struct catalog {
      * changes a map of names, an account's `subject_owners`, or a configuration. */
     pthread_mutex_t lock;
     struct catalog_options options;
-    struct names accounts; /* name -> struct catalog_account */
-    uint64_t serials;      /* the last serial or revision that was issued */
-    uint64_t reserved[2];  /* bytes that all accounts have reserved, indexed by enum store_kind */
-    atomic_size_t unrecovered;
+    struct names accounts;     /* name -> struct catalog_account */
+    uint64_t serials;          /* the last serial or revision that was issued */
+    uint64_t reserved[2];      /* bytes that all accounts have reserved, indexed by enum store_kind */
+    atomic_size_t unrecovered; /* see catalog_adjust_unrecovered_streams */
 };
 
 static inline struct catalog_stream *stream_at(const struct catalog_account *a, size_t i)

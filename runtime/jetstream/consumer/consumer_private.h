@@ -241,8 +241,8 @@ struct consumer {
     struct flow flow;
     uint64_t attached_epoch; /* stream_epoch_fingerprint at the engine's creation or last
                                 consumer_reset_for_source_reconnect */
-    bool was_attached;
-    int64_t bound_at; /* when `bound` has last changed */
+    bool was_attached;       /* consumer_reset_for_source_reconnect has run on this engine. */
+    int64_t bound_at;        /* when `bound` has last changed */
     bool bound;
     bool blocked;              /* a delivery met backpressure, and consumer_resume has not been called */
     int64_t last_delivery;     /* STORE_TIME_NONE: none yet */
@@ -609,6 +609,7 @@ void workers_record_ack_timeout(struct consumer *, uint64_t seq);
 /* Returns the oldest message whose ack wait has run out without any reply of its client, and that was not
  * delivered again since. Returns 0 if there is none among the oldest pending messages. */
 uint64_t oldest_message_past_ack_wait(const struct consumer *);
+/* Returns the entry of the pull's deny list that covers the subject, or an empty slice. */
 slice deny_entry_of(const struct request *, slice subject);
 /* Forgets all deliveries. The client IDs of waiting pull requests stay valid. */
 void workers_reset(struct consumer *);

@@ -12,7 +12,7 @@ struct consumer_figures {
     uint64_t ack_pending, redelivered, waiting, pending;
     uint64_t missed; /* See consumer_missed_message_count. Only a leader sets this and `oldest_waiting`. */
     int64_t oldest_waiting; /* See consumer_oldest_unacked_timestamp. */
-    bool is_unread;
+    bool is_unread;         /* No client receives the consumer's messages. */
 };
 
 /* These return what consumer_monitor_info_write and consumer_follower_info_write show. */

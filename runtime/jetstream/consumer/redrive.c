@@ -146,7 +146,7 @@ struct redrive {
     struct codec_out reply;  /* the client's reply subject; empty in a cleanup */
     struct codec_out stream; /* the dead-letter stream's name */
     struct codec_out filter; /* the dead-letter subject, as a pattern */
-    bool is_mirror;
+    bool is_mirror;          /* The dead-letter stream is a mirror. */
     enum step step;
     uint64_t token; /* Identifies the request that is in flight. */
     /* The sequence of the current dead letter, or the sequence from which the next one is searched. */

@@ -17,7 +17,7 @@ struct undo_record {
     struct consumer_tracked message;
     size_t size; /* with the message's remarks, which follow */
     bool is_acknowledged;
-    bool is_missed;
+    bool is_missed; /* The consumer has counted this removal as a missed message. */
 };
 
 static struct undo_record record_at(const struct consumer *c, size_t offset)

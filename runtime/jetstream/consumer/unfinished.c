@@ -137,6 +137,7 @@ static bool is_denied(const struct page *p, slice subject)
     return false;
 }
 
+/* Returns the first unfinished message after `seq`, or 0. */
 static uint64_t next_unfinished(const struct consumer *c, uint64_t seq)
 {
     const struct seqmap_entry *pending = seqmap_after(&state_of(c)->pending, seq),
@@ -154,6 +155,7 @@ static uint64_t delivery_count_of_message(const struct consumer *c, uint64_t seq
     return redeliveries_of(c, seq) + !is_undelivered;
 }
 
+/* Writes the JSON members `since`, `until` and `worker` of a message that awaits an ack. */
 static void write_delivery_times_and_client(struct codec_json_writer *w, const struct consumer *c,
                                             uint64_t seq, enum state state, int64_t now)
 {

@@ -67,6 +67,7 @@ bool owner_is_member(const struct store_root *, slice system_account, slice serv
  * does not open the store. The message names both values, and the command that changes them on purpose. */
 bool owner_admits(const struct store_root *, const struct owner_survey *, const struct store_owner *server,
                   char err[OWNER_ERROR_MAX]);
+/* Records the configured `prev_key` as a former key of the store. */
 void owner_record_previous_encryption_key(const struct store_root *);
 /* Returns true if the store has encrypted streams, the configured keys open none of them, and `key` is no
  * former key either. Such a key may be mistyped, so that nobody could read what it encrypts. */

@@ -129,7 +129,7 @@ struct walk {
     /* Gets each path below the root, a directory before its content. */
     void (*visit)(struct walk *, const char *path, uint64_t size);
     struct byte_buf rows;        /* The rows that add_row collects. */
-    unsigned threads;            /* The rows of the `stopped` file, which compare_row reads. */
+    unsigned threads;            /* How many threads may call add_row, each on a walk of its own. */
     slice listed;                /* The rows of the `stopped` mark, with which compare_row compares. */
     size_t matches;              /* The number of listed files that were found with their recorded size. */
     struct leftovers *leftovers; /* The leftovers that compare_row collects. */

@@ -48,9 +48,9 @@ struct catchup_request {
     slice peer; /* the requester's id */
     uint64_t first;
     uint64_t last;
-    bool ranges;  /* the requester understands ENTRY_REMOVE_RANGE */
-    bool deletes; /* the requester understands CATCHUP_DELETES; Go servers ignore this field */
-    bool ids;
+    bool ranges;          /* the requester understands ENTRY_REMOVE_RANGE */
+    bool deletes;         /* the requester understands CATCHUP_DELETES; Go servers ignore this field */
+    bool ids;             /* The requester wants CATCHUP_IDS. */
     uint64_t min_applied; /* the feeder must have applied the log up to this index */
 };
 /* Appends the request as JSON. */
@@ -62,7 +62,7 @@ enum entry_rc catchup_read_request(slice body, struct entry_scratch *, struct ca
 
 struct catchup_fetch {
     const struct catchup_link *link;
-    struct byte_buf ids;
+    struct byte_buf ids; /* The parts of CATCHUP_IDS that have arrived. */
     struct stream *stream;
     struct entry_scratch room;
     uint64_t last;

@@ -31,6 +31,7 @@ static inline slice proposals_last(const struct proposals *p, size_t at)
     return slice_from(buf_view(&p->bytes), at + 4);
 }
 
+/* Completes the entry that proposals_begin has begun at `at`. */
 static inline void proposals_end(struct proposals *p, size_t at)
 {
     put_u32(p->bytes.ptr + at, (uint32_t)proposals_last(p, at).len);

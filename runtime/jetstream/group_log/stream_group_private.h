@@ -100,7 +100,7 @@ struct stream_group {
     int64_t save_after; /* the last attempt failed: no retry before this time */
     unsigned unsaved;   /* consecutive failed attempts */
     bool save_soon;
-    uint64_t last_erase;
+    uint64_t last_erase;    /* see stream_group_last_erase */
     size_t state_len;       /* size of the last snapshot */
     bool snapshot_unsynced; /* the last snapshot may not have reached the disk */
     bool snapshot_pending;  /* a pending snapshot waits until the store is durable up to

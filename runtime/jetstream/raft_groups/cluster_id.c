@@ -499,6 +499,7 @@ bool js_identity_may_join(struct js_cluster *c, bool connected)
 
 /* ---- messages ---- */
 
+/* Returns the hello message from its clock field onward, or an empty slice. */
 static slice hello_bytes_from_clock_field(slice hello)
 {
     const size_t count = members_of(hello).len / sizeof(raft_id);

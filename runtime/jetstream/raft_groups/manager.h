@@ -264,7 +264,7 @@ struct js_cluster_options {
     /* [API loop] Reports the arguments of gateways_set_cluster_id, which are 0 while the server is kept out.
      * It gets connected_ctx, and may be NULL. */
     void (*identified)(void *ctx, uint64_t id, uint64_t members);
-    void (*knows_volume)(void *ctx, slice id, bool is_own);
+    void (*knows_volume)(void *ctx, slice id, bool is_own); /* see js_node_options */
     void *knows_volume_ctx;
     /* This server is a leaf node whose hub may share its JetStream domain. It does not campaign for the
      * meta group until js_cluster_joins has found that the hub is separate. */

@@ -38,7 +38,7 @@ struct js_wire {
     struct raft_group **offline; /* groups that were opened before the server was online */
     size_t offline_count, offline_cap;
     bool open;
-    struct net_timer watch;
+    struct net_timer watch; /* the timer of js_fitness_watch_for_api_loop_hang */
     bool saw_api_hang;
     int64_t read_through;                  /* the arrival time of the last message that was read */
     struct js_group_load *offered;         /* see js_group_load_offer; may be NULL */
@@ -69,6 +69,7 @@ const char *js_group_explain(const struct js_cluster *, const struct raft_group 
 
 /* ---- traffic_account.c: which account carries a group's traffic ---- */
 
+/* Allocates the record for a group of that stream of the account `owner`. */
 struct traffic *js_traffic_new(slice owner, slice stream);
 /* [its loop] Returns the js_stream_key of the group's stream, or JS_NO_STREAM for the meta group. */
 uint64_t js_traffic_stream(const struct js_wire *, const struct raft_group *);
@@ -169,7 +170,7 @@ enum {
     REPORT_AT_LIMIT = 8,
     /* The server's disk has recently refused a write, or hung. This implies REPORT_TROUBLE. */
     REPORT_FAILED = 16,
-    REPORT_NO_MEMORY = 32,
+    REPORT_NO_MEMORY = 32, /* The server has no memory for another stream or consumer. */
 };
 
 /* A server's report about its own fitness. It is immutable once it is in the table of servers. */
@@ -444,6 +445,7 @@ bool js_restarts_has_member_diverged(const struct js_cluster *, slice part);
 uint64_t js_restarts_earliest_start_after_term(slice part, uint64_t term);
 /* Returns the bytes of a hello that follow its list of restarts. */
 slice js_restarts_skip_encoded_history(slice part);
+/* Returns the term of the last recorded restart, or 0. */
 uint64_t js_restarts_newest_term(const struct js_cluster *);
 
 /* ---- meetings.c: the starts of a quorum that have not led to a meta leader; all on the API loop ---- */

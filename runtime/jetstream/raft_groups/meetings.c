@@ -44,6 +44,7 @@ static slice own_startup_quorum_records(const struct js_cluster *c)
     return slice_make(c->meetings.list, c->meetings.len);
 }
 
+/* Finds the list of meetings in a hello. Returns false if there is none. */
 static bool parse_startup_quorum_records(slice part, slice *list)
 {
     const size_t len = part.len >= PART_LIST ? (size_t)get_u32(part.ptr + PART_COUNT) * JS_MEETING_SIZE : 0;

@@ -122,6 +122,7 @@ size_t js_restarts_encode_history(const struct js_cluster *c, uint8_t *out)
     return 1 + c->restarts.len;
 }
 
+/* Finds the list of restarts in a hello. Returns false if there is none. */
 static bool parse_restart_history(slice part, slice *list)
 {
     const size_t len = part.len > 0 ? (size_t)part.ptr[0] * JS_RESTART_SIZE : 0;

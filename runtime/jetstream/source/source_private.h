@@ -106,9 +106,9 @@ struct rival {
 struct contents {
     uint64_t first;     /* The origin has removed all messages below this sequence; or 0. */
     bool holds_removed; /* The origin has also removed later messages that the mirror holds. */
-    unsigned doubts;
-    bool has_report;
-    int64_t reported_at;
+    unsigned doubts; /* The number of further reports that must match before the mirror serves gets again. */
+    bool has_report; /* The origin has sent a report. */
+    int64_t reported_at; /* The time of the origin's last report. */
 };
 
 struct upstream {
@@ -177,7 +177,7 @@ struct upstream {
     bool unawaited;  /* before `attached_at`, the origin may have dropped messages for lack of its consumer */
     /* The source's opt_start_seq referred to an origin that has been replaced, and no longer applies. */
     bool start_is_spent;
-    bool began_at_start; /* A stream update added the source, so no other server has operated it. */
+    bool began_at_start; /* `start` is the sequence before the source's opt_start_seq. */
     bool is_added;       /* An update has added the source, so no other server has operated it. */
     bool ignores_probes; /* The origin's last reply came to a request that followed a timed-out probe. */
     const char *full;    /* the limit of this stream that refused the last message, or NULL */

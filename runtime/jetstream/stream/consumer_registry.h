@@ -84,6 +84,7 @@ struct consumer_registry {
     struct unmatched_jobs unmatched;
 };
 
+/* Initializes a zeroed registry. `seed` is random. */
 void registry_init(struct consumer_registry *, uint64_t seed);
 /* Takes a message out of `leaving`, or all of them for 0. */
 void registry_forget_leaving(struct consumer_registry *, uint64_t seq);

@@ -25,6 +25,7 @@ static bool has_server_run(slice runs, uint32_t id)
     return runs.len > 0;
 }
 
+/* Returns the sequence after which the last server run began, or 0. */
 static uint64_t start_seq_of_last_server_run(slice runs)
 {
     uint64_t start = 0;

@@ -35,6 +35,7 @@ void stream_begin_recording_server_runs(struct stream *);
 void stream_record_and_write_rollback_markers(struct stream *, slice mark, struct codec_json_writer *);
 /* [any] Returns the text of a rollback marker, which lies in `text`. */
 slice runs_format_rollback_marker(uint32_t mark, char text[RUNS_MARK_LEN + 1]);
+/* [any] Returns true if `marks`, the value of midge_marks, has this rollback marker. */
 bool runs_has_rollback_marker(slice marks, slice mark);
 /* Returns true if server runs predate the stream's Raft group, and no stream epoch follows them yet. */
 bool runs_must_start_new_raft_epoch(const struct stream *);

@@ -43,7 +43,7 @@ struct mqtt_bridge {
     char name[MQTT_BRIDGE_NAME]; /* The name begins with a zero byte if there is no bridge. */
     char site[MQTT_NAME_HASH];
     char cluster[MQTT_BRIDGE_CLUSTER]; /* The start of its cluster's name, for the queue's label. */
-    bool is_local;
+    bool is_local;                     /* The connection is this server's own. */
 };
 
 /* Returns the bridge to use for the hub with this hash: a local one, or else that with the lowest name. `own`

@@ -47,7 +47,7 @@ enum { MQTT_TARGET = 1 + MQTT_NAME_HASH, MQTT_MARKER_MAX = 40 /* bytes */ };
 /* Writes the hash of a site, which differs from that of a domain with the same name. */
 void mqtt_site_hash(slice site, char out[MQTT_NAME_HASH]);
 
-struct mqtt_held_ack;
+struct mqtt_held_ack; /* defined in mqtt/delivery/edge.h */
 
 enum { MQTT_KEEPS_ID = 1, MQTT_KEEPS_REPLY = 2 };
 /* Appends the headers that a stored copy inherits from the original, without the final empty line. */
@@ -76,6 +76,7 @@ slice mqtt_marker_subject(enum mqtt_target, const char hash[MQTT_NAME_HASH], sli
 /* Returns whether the account has a subscription on the mqtt_marker_subject of these arguments. */
 bool mqtt_has_marker_subscription(struct delivery *d, struct account *a, enum mqtt_target,
                                   const char hash[MQTT_NAME_HASH], slice reply);
+/* Returns whether the $MQTT_msgs of the account `to` reads a forwarding queue of the account `from`. */
 bool mqtt_forwards_to_account(struct delivery *d, struct account *from, const struct account *to);
 
 #endif

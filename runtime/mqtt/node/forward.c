@@ -53,7 +53,7 @@ struct source {
     struct source *next_busy;
     struct account *account; /* a reference to the source's account; NULL for a domain */
     struct sub *subs[3];     /* the subscriptions in that account: for deliveries, replies and MQTT_HELLO */
-    uint64_t ticket;         /* The followed stream's messages up to here are stored or proposed. */
+    uint64_t ticket;         /* names the open queue; 0: it has to be opened */
     uint64_t taken;          /* The messages up to this sequence of the source are stored or proposed here. */
     uint32_t copies_taken;   /* how many copies of the next message are stored or proposed */
     struct progress read, settling, settled;

@@ -28,6 +28,7 @@ int64_t hosted_forward_turn(struct hosted_forwarder *, bool wants_have_changed, 
 /* Writes the key that encrypts reply subjects for the account `target`. Returns false on a store failure. */
 bool hosted_forward_reply_key(struct hosted_forwarder *, slice target, uint8_t key[SEALED_KEY]);
 
+/* A message that the forwarding queue of another domain or account has delivered. */
 struct forward_message {
     struct account *from; /* the account that it comes from; NULL for a domain */
     slice target;         /* identifies that domain or account (enum mqtt_target and a hash) */

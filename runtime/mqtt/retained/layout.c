@@ -16,7 +16,7 @@ struct layout_check {
     struct mqtt_account *account;
     struct net_loop *loop;
     void (*done)(struct mqtt_account *, const char *error);
-    char *config;
+    char *config; /* The stream's present configuration, as JSON. */
 };
 
 struct info_part {

@@ -30,6 +30,7 @@ struct mqtt_node {
     uint8_t token[];
 };
 
+/* Returns the node of a subject, created if necessary. */
 struct mqtt_node *mqtt_tree_make(struct mqtt_node *root, slice subject);
 
 /* Frees the node and its ancestors as far as they are unused. */

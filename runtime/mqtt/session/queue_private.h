@@ -72,6 +72,7 @@ static inline bool mqtt_entry_is_shared(const struct mqtt_entry *e)
 /* Lets the session's queue move past a sent message, and keep only that message by a QUEUES_PIN filter
  * (mqtt/queues/wire.h). The caller must save the record and open the queue again. */
 void mqtt_entry_pin(struct mqtt_session *s, struct mqtt_entry *e);
+/* Returns whether only a QUEUES_PIN filter keeps the message of an entry in `publishes`. */
 static inline bool mqtt_entry_is_pinned(const struct mqtt_entry *e)
 {
     return e->source.feed == NULL && e->source.seq != 0 && !e->retained && e->ack == NULL;

@@ -217,6 +217,7 @@ static inline void buf_free(struct byte_buf *b)
     free(b->ptr);
     *b = (struct byte_buf){0};
 }
+/* The type of a local buffer that is freed at the end of its scope. */
 #define SCOPED_BUF [[gnu::cleanup(buf_free)]] struct byte_buf
 
 #endif

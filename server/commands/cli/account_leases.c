@@ -64,6 +64,7 @@ void account_leases_warn_of_missing_lease(const struct account_stream *unleased)
                  unleased->name);
 }
 
+/* Returns a stream that has been saved, and has since stored a client's message, or NULL. */
 static const struct account_stream *find_stream_written_since_backup(struct account_streams all,
                                                                      const struct account_stream *but)
 {

@@ -11,6 +11,7 @@
 
 /* Returns the number of entries that it has written. `stream` is that of a bucket or an object store. */
 int64_t adopt_promoted_mirror_entries(const char *stream);
+/* Runs the command `adopt` on the bucket that the first operand names. */
 void adopt_command(enum bucket_kind);
 
 #endif

@@ -11,6 +11,7 @@ slice backoff_apply_flag_to_config(slice config);
 /* If the server has refused `*config` because of midge.backoff, replaces that setting by the API's `backoff`
  * and returns true. */
 bool backoff_fall_back_to_standard_field(slice *config, slice reply);
+/* Returns the value of midge.backoff, or an empty slice. */
 slice backoff_setting_from_metadata(slice config);
 
 #endif

@@ -13,6 +13,7 @@
 enum { BUCKET_HISTORY_MAX = 64 };
 enum bucket_kind { BUCKET_KV, BUCKET_OBJECTS };
 
+/* The flags of bucket_add for mirrors and sources. */
 extern const struct flag bucket_origin_flags[];
 
 bool bucket_name_is_valid(const char *name);

@@ -334,6 +334,7 @@ static slice entry_of(int64_t revision)
     return entry;
 }
 
+/* Returns the verified publisher in the headers, between the texts `before` and `after`, or an empty text. */
 static slice format_verified_publisher(slice headers, const char *before, const char *after)
 {
     slice name;

@@ -1,3 +1,4 @@
+/* midge consumer pending, skip and dead-letter. */
 #include "server/commands/cli/pending.h"
 
 #include "jetstream/consumer/unfinished.h"

@@ -14,6 +14,7 @@ enum { STATUS_NO_MESSAGES = 404, STATUS_TIMEOUT = 408, STATUS_WRONG_PIN = 423 };
 
 #define SIGNAL_POLL (NS_PER_SECOND / 10)
 
+/* The state that must be cleaned up when the process ends. */
 static struct {
     bool may_be_pinned;
     unsigned sid;

@@ -10,7 +10,7 @@
 #define FLAG_GROUP {"group", FLAG_TEXT, "NAME", "group", "pull in this priority group (the consumer's first)"}
 
 struct puller {
-    slice config;
+    slice config; /* the consumer's configuration, as JSON */
     slice request, inbox;
     int64_t wait; /* How long one pull waits, in ns. */
 };

@@ -46,6 +46,7 @@ static bool take_message_unless_past_end(void *ctx, const struct nats_message *m
     return false;
 }
 
+/* Returns the reply, or an empty slice if the user lacks the permission. */
 static slice request_if_allowed(const struct reader_options *o, const char *verb, slice body)
 {
     connection_expect_denial(true);

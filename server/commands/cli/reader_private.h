@@ -1,3 +1,4 @@
+/* reader_private.h: the ways in which reader.h reads a stream. */
 #ifndef SERVER_CLI_READER_PRIVATE_H
 #define SERVER_CLI_READER_PRIVATE_H
 

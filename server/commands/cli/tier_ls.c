@@ -1,3 +1,4 @@
+/* `midge tier ls`. */
 #include "server/commands/cli/tier_private.h"
 
 #include "base/time_text.h"

@@ -1,3 +1,4 @@
+/* `midge tier recover`. */
 #include "server/commands/cli/tier_private.h"
 
 #include "server/commands/cli/api.h"

@@ -1,3 +1,4 @@
+/* `midge tier verify`, `prune` and `init`. */
 #include "server/commands/cli/tier_private.h"
 
 #include "server/commands/cli/output.h"

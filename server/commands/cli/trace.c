@@ -44,7 +44,7 @@ struct trace {
     bool is_anonymous, has_import, is_dropped, is_for_server, has_denied_receiver;
     bool has_hidden_account;  /* The trace ends at an import without allow_trace. */
     size_t omitted;           /* the bytes that were cut from the body to make room for the trace's headers */
-    size_t sent;              /* How many receivers take the message, and how many possibly do. */
+    size_t sent;              /* the size of the traced message */
     size_t takers, uncertain; /* the number of receivers that take the message, and of those that may */
     struct json_list stored;  /* the trace events that streams have added */
     slice stream_refusal;

@@ -1,3 +1,4 @@
+/* What `midge trace` says about a stream and its consumers. */
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/declare/subjects.h"
 #include "server/commands/cli/json.h"
@@ -14,6 +15,7 @@ static void warn(struct json_list *warnings, slice text)
     json_list_add(warnings, json_of_text(text));
 }
 
+/* Returns why the stream refuses a message of this size, as far as its info shows that, or an empty slice. */
 static slice why_stream_would_refuse_message(slice info, size_t size)
 {
     const slice c = json_get(info, "config");

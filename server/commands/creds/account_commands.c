@@ -1,3 +1,4 @@
+/* The commands that create, change and list accounts, and revoke what they have issued. */
 #include "server/commands/creds/commands_private.h"
 
 #include "base/array.h"

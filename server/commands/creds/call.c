@@ -1,3 +1,4 @@
+/* Reads the options and operands of a command. */
 #include "server/commands/creds/commands_private.h"
 
 #include "identity/check.h"

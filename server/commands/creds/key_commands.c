@@ -1,3 +1,4 @@
+/* The commands `key` and `show`. */
 #include "base/array.h"
 #include "server/commands/creds/commands_private.h"
 

@@ -1,3 +1,4 @@
+/* The commands `operator` and `config`. */
 #include "server/commands/creds/commands_private.h"
 
 #include "base/make_path.h"

@@ -1,3 +1,4 @@
+/* The commands `user` and `renew`. */
 #include "server/commands/creds/commands_private.h"
 
 #include "base/must.h"

@@ -425,6 +425,7 @@ static bool add_consumers(struct js_saved_consumer **list, const struct hosted_s
     return true;
 }
 
+/* Sets the snapshot's `items`. */
 static void list_consumers(struct js_snapshot *s)
 {
     size_t count = 0;

@@ -50,7 +50,7 @@ struct clustered_api {
     enum js_error unknown_name;         /* The refusal that waits in `unconfirmed`, or JS_OK. */
     enum js_error refusal; /* The error for a request in the stage REQUEST_OVERDUE, if it is not 10008. */
     bool may_wait_for_room;
-    bool needs_room;
+    bool needs_room; /* The request waits in `for_room`. */
 };
 
 /* Subscribes to $JS.API.> and the internal subjects, and starts the usage reports. Returns false if a subject

@@ -230,7 +230,7 @@ static bool regroup_stream(const struct js_goal *g)
     bool leaves = h->replica != NULL;
     if (leaves && !replica_release(h))
         return false;
-    if (leaves) /* Replicated messages do not raise the volume generation. */
+    if (leaves) /* The group's messages are on other servers too. */
         h->control->noted_last = hosted_store_state(h).last;
     for (size_t i = 0; leaves && i < h->consumers.hosted.count;
          i++) /* The consumers may have left their Raft groups before the stream did. */

@@ -68,11 +68,11 @@ struct js_shard {
     struct net_timer round;        /* runs the next step of `upkeep` */
     struct hosted_stream *streams; /* All streams that were prepared and are not released. */
     struct hosted_stream *next_maintained;
-    struct js_view_walk *walks; /* iterations over `streams` in progress; view.h */
-    struct long_work upkeep;    /* the stores that have a backlog of maintenance */
-    bool stopped;               /* all streams are released, and nothing may be opened */
-    atomic_bool over;           /* An atomic duplicate of `stopped`, for jobs on other threads. */
-    unsigned stream_count;
+    struct js_view_walk *walks;       /* iterations over `streams` in progress; view.h */
+    struct long_work upkeep;          /* the stores that have a backlog of maintenance */
+    bool stopped;                     /* all streams are released, and nothing may be opened */
+    atomic_bool over;                 /* An atomic duplicate of `stopped`, for jobs on other threads. */
+    unsigned stream_count;            /* The length of `streams`. */
     struct js_open_jobs open_jobs[2]; /* indexed by js_open_job.recovers */
     struct js_throttle throttle;
     struct js_stream_list awaiting_groups;
@@ -118,6 +118,7 @@ unsigned js_writer_check_progress(struct js_writer *);
 /* Joins the threads, closes the journal and unlocks the store directory. Close all shards first. */
 void js_writer_close(struct js_writer *);
 
+/* Initializes a zeroed shard for the worker loop `index`. */
 void js_shard_open(struct js_shard *, struct js_node *, const struct js_node_options *, struct js_writer *,
                    unsigned index);
 void js_shard_close(struct js_shard *);

@@ -21,6 +21,7 @@
  * max_buffered_msgs or max_buffered_size on, it paces the publisher. When the queue is full, it refuses the
  * message with status 429 and logs a warning. */
 
+/* [API loop] Initializes the ingress of a new stream. */
 void js_ingest_init(struct hosted_stream *);
 /* [stream's loop] Subtracts a message from the queue's size. Call it once for each publish that is consumed.
  */

@@ -199,7 +199,7 @@ struct hosted_stream {
     struct erasure *erasure; /* replica/erasure.h; NULL until the first erase */
     struct hosted_consumers consumers;
     struct js_snapshot *snapshots; /* the backups that are being sent */
-    struct js_lease *leases;
+    struct js_lease *leases;       /* see backup/lease.h */
     struct hosted_tasks tasks;
     struct stream_control *control; /* Points into the stream's own allocation. */
 

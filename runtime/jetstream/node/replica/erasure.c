@@ -64,6 +64,7 @@ static struct erasure *get_or_create_erasure_state(struct hosted_stream *h)
 
 /* ---- the other replicas ---- */
 
+/* Returns the log index of the last erase that the member has reported, or 0. */
 static uint64_t last_erase_reported_by(const struct erasure *e, raft_id member)
 {
     for (size_t i = 0; i < READ_PEERS_MAX; i++) {

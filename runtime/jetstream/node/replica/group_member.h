@@ -42,8 +42,8 @@ struct group_member {
     bool barred;                   /* js_node_allow_leadership has barred this member from leading. */
     /* The member does not campaign until it has data; see group_member_check_copy. */
     bool awaits_copy;
-    bool commits_written; /* see group_member_follow_replica_ack */
-    bool announces_late;
+    bool commits_written;              /* see group_member_follow_replica_ack */
+    bool announces_late;               /* see group_member_allow_late_commit_notice */
     struct raft_assignment assignment; /* as in replica_config */
     int64_t since;                     /* The wall time at which this member began to lead. */
     /* A removed replica that may have the only copy of acknowledged data, or 0; see struct migration. */

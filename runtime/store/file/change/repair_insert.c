@@ -292,6 +292,7 @@ static enum store_rc find_lowest_sequence(struct block *b, struct byte_buf *cont
     return rc;
 }
 
+/* Inserts an empty block with this number at position `at` of the list. */
 static struct block *add_block(struct file_store *fs, size_t at, uint32_t number)
 {
     ARRAY_MUST_RESERVE(fs->blocks, fs->block_cap, fs->block_count + 1, 8);

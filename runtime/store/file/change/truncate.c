@@ -203,6 +203,7 @@ struct live_ranges {
     size_t cap;
 };
 
+/* The first range of live messages at or above `from`: false when there is none. */
 static bool next_live_range(const struct file_store *fs, uint64_t from, struct live_range *r)
 {
     for (size_t i = block_position(fs, from); i < fs->block_count; i++) {

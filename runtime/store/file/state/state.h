@@ -33,6 +33,7 @@ size_t block_position(const struct file_store *, uint64_t seq);
 /* The block that covers seq (first <= seq <= last); NULL when none does. */
 struct block *block_of(const struct file_store *, uint64_t seq);
 void block_path(const struct block *, const char *suffix, char out[DISK_PATH_MAX]); /* suffix like ".blk" */
+/* Finds the block's first range of live sequences at or above `from`. Returns false if there is none. */
 bool block_live_range(const struct block *, uint64_t from, uint64_t *first, uint64_t *last);
 /* Returns the number of the block's live messages in first..last. */
 uint64_t block_live_count(const struct block *, uint64_t first, uint64_t last);

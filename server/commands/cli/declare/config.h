@@ -45,6 +45,7 @@ struct config_changes {
     size_t count;
 };
 
+/* Returns whether the compact JSON is absent, null, false, zero or empty. */
 bool config_value_is_unset(slice json);
 /* Compares by meaning: defaults, formatting and the order of sets do not count. */
 struct config_changes config_compare(const struct config_kind *, slice before, slice after);

@@ -110,6 +110,7 @@ static bool is_same_origin(slice a, slice b)
            slice_eq(json_get_text(a, "external.api"), json_get_text(b, "external.api"));
 }
 
+/* Returns the `src` of the first transform, or an empty slice. */
 static slice first_transform_source_subject(slice transforms)
 {
     struct json_walk w = json_walk_of(transforms);
