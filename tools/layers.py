@@ -187,7 +187,8 @@ def check_mqtt(path: pathlib.Path, root: pathlib.Path) -> list[str]:
     if "mqtt" in path.name:
         return [f"{name}: a file for MQTT {advice}"]
     text = path.read_text()
-    lines = (text.count("\n", 0, match.start()) + 1 for match in NOT_CODE.finditer(text) if MQTT_LITERAL.match(match[0]))
+    lines = (text.count("\n", 0, found.start()) + 1 for found in NOT_CODE.finditer(text)
+             if MQTT_LITERAL.match(found[0]))
     return [f"{name}:{number}: a subject or header of MQTT {advice}" for number in lines]
 
 
