@@ -98,6 +98,28 @@ static void test_discard_new(void)
          {"s.a", NULL, "0123456789", ERROR(503, 10077, "maximum bytes exceeded")});
 }
 
+static enum store_rc fail_subject_state(struct store *, slice, struct store_subject_state *)
+{
+    return STORE_IO;
+}
+
+static void test_a_failed_read_does_not_pass_the_limit_of_a_subject(void)
+{
+    struct stream_rig r;
+    rig_start(&r, ANY ",\"max_msgs_per_subject\":1,\"discard\":\"new\",\"discard_new_per_subject\":true",
+              "memory");
+    CU_ASSERT_STRING_EQUAL(rig_publish(&r, "s.a", NULL, "first"), ACK(1));
+    struct store *store = stream_store(r.stream);
+    const struct store_ops *working = store->ops;
+    struct store_ops failing = *working;
+    failing.subject_state = fail_subject_state;
+    store->ops = &failing;
+    CU_ASSERT_PTR_NOT_NULL(strstr(rig_publish(&r, "s.a", NULL, "second"), store_rc_text(STORE_IO)));
+    store->ops = working;
+    CU_ASSERT_STRING_EQUAL(rig_ask(&r, &(struct step)STATE(NULL)), "1 1 1");
+    rig_stop(&r);
+}
+
 /* covers: JS-48 JS-49 */
 static void test_rollup(void)
 {
@@ -270,6 +292,7 @@ UNIT_ENTRY(argc, argv)
         UNIT_TEST(test_ids_expire_as_fast_as_they_come),
         UNIT_TEST(test_discard_old),
         UNIT_TEST(test_discard_new),
+        UNIT_TEST(test_a_failed_read_does_not_pass_the_limit_of_a_subject),
         UNIT_TEST(test_rollup),
         UNIT_TEST(test_rollup_of_a_wildcard_is_refused),
         UNIT_TEST(test_rollup_of_a_wildcard_from_another_server),
